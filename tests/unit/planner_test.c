@@ -73,6 +73,7 @@ static const char *const member_words[] = {
     "starting",           /* it was admitted or started a moment ago */
     "announced",          /* an operator has added it before its start */
     "low_space",          /* it reports a nearly full disk */
+    "has_store",          /* this node can open the key-value store */
     "self",               /* this node, which acts for no other member */
     "reading",            /* this node, which has not read the cluster log */
     "level_1", "level_3", /* this node has that feature level */
@@ -242,6 +243,7 @@ static struct tn__seen *see(const struct row *row)
                                                       : scene.seen.level;
     scene.seen.closed_group = marked(text, "closed") != 0 ? GROUP : TN_NO_GROUP;
     scene.seen.closed_of_all = scene.seen.closed_group;
+    scene.seen.has_store = marked(text, "has_store") != 0;
     scene.seen.fragile = marked(text, "fragile");
     scene.seen.restarting = marked(text, "restarting");
     scene.seen.calling = marked(text, "lagging") != 0 ? TN_CALLING_UNKNOWN : TN_CALLING_OWN;
@@ -352,7 +354,6 @@ static void Z1_no_step_of_the_cluster_takes_a_quorum_away(void **state)
         {"a b(leaving) c", "[on_all,settings]", "cluster", "wait settings 7"},
         {"a b c", "[on_all] b(closed) c(differs)", "group", "wait closed 7 b"},
         {"a b c d", "[on_all] c(silent) d(differs,silent)", "group", "wait unconfirmed 7 c"},
-        {"a b c d(ready)", "[on_all] d(closed)", "cluster", "give d"},
         {"a b c d(ready)", "[on_all] d(damaged)", "cluster", "wait repairing 7 d"},
         {"a b c(leaving) d", "[on_all] d(differs)", "cluster", "wait under_way 7"},
         {"a b c(leaving,absent) d", "[on_all] d(differs,closed)", "cluster", "take c"},
@@ -369,6 +370,29 @@ static void Z1_no_step_of_the_cluster_takes_a_quorum_away(void **state)
         {"a(leaving,absent) b c(witness) d(witness) A(ready)", NULL, "cluster", "give A"},
         {"a(leaving,absent) b c(witness) d(witness) A(learner,lagging)", NULL, "a",
          "wait catching_up A"},
+    };
+    check_rows(rows, COUNT(rows), tell_step);
+}
+
+static void G3_a_learner_gets_no_vote_before_it_has_opened_its_groups(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {"a b c d(learner)", "[on_all] d(closed)", "cluster", "wait closed 7 d"},
+        {"a b c d(ready)", "[on_all] d(closed)", "cluster", "wait closed 7 d"},
+        {"a b c d(ready,wanted)", "[on_all] d(closed)", "cluster", "wait closed 7 d"},
+        {"a b c d(learner)", "[on_all] c(closed) d(closed)", "cluster", "wait closed 7 d"},
+        {"a b(absent) c(witness) d(learner)", "[on_all] d(closed)", "d", "wait closed 7 d"},
+        /* No quorum of voters reports the group as open. */
+        {"a b c d(learner)", "[on_all] b(closed) c(closed) d(closed)", "d", "ready d"},
+        {"a b c d(learner)", "[on_all] b(deleted) c(closed) d(closed)", "d", "ready d"},
+        {"a b(unconfirmed) c(unconfirmed) d(learner)", "[on_all] d(closed)", "d", "ready d"},
+        /* The group has members of its own. */
+        {"a b c d(learner)", "a b c d(learner,closed)", "d", "ready d"},
+        /* Only the learner knows whether it can have a store. */
+        {"a b c d(learner,self,has_store)", "[on_all,store] d(closed)", "d", "wait closed d"},
+        {"a b c d(learner,self)", "[on_all,store] d(closed)", "d", "ready d"},
+        {"a(self,has_store) b c d(ready)", "[on_all,store] d(closed)", "d", "give d"},
     };
     check_rows(rows, COUNT(rows), tell_step);
 }
@@ -1321,6 +1345,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(Z1_no_step_of_the_cluster_takes_a_quorum_away),
+        cmocka_unit_test(G3_a_learner_gets_no_vote_before_it_has_opened_its_groups),
         cmocka_unit_test(Z1_no_step_makes_the_quorum_depend_on_a_slow_member_or_link),
         cmocka_unit_test(Z2_a_replacement_keeps_the_copies),
         cmocka_unit_test(a_change_ends_when_the_voters_have_stored_it),

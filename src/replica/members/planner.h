@@ -103,6 +103,7 @@ struct tn__seen {
     uint32_t level;         /* the feature level */
     uint32_t closed_group;  /* a group with data here that is not open; TN_NO_GROUP: none */
     uint32_t closed_of_all; /* the same, among the groups on all members */
+    bool has_store;         /* this member can open the key-value store */
 
     tn_member_set unreported;  /* connected, and their first group report is still due */
     tn_member_set unconfirmed; /* their disks are not known to have stored this roster */
@@ -250,6 +251,10 @@ struct tn__obstacle tn__plan_group_status(const struct tn__seen *seen,
  * at which the group is only closed does not count as missing. Else TN_OBSTACLE_NONE. */
 struct tn__obstacle tn__plan_quorum(const struct tn__seen *seen,
                                     const struct tn__seen_group *group);
+
+/* G3: TN_OBSTACLE_CLOSED for a group that this learner must open before it gets its vote in the
+ * cluster. Else TN_OBSTACLE_NONE. */
+struct tn__obstacle tn__plan_unopened_group(const struct tn__seen *seen, tn_member_set member);
 
 /* G1: do the members' static lists allow a change to this roster with these voters? */
 bool tn__plan_keeps_lists(const struct tn__seen *seen, const struct tn__roster *roster,

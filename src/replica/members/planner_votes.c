@@ -87,8 +87,8 @@ static struct tn__step check_follower(const struct tn__seen *seen,
     if (group->log.settings != TN_OBSTACLE_NONE) {
         return waiting(seen, group->log.settings, group->placement.key, 0);
     }
-    /* A program may open its groups only once its member votes. So ignore that the group is closed
-     * at a new voter. The group's own change waits until it is open. */
+    /* tn__plan_unopened_group() decides which groups a new voter must have open. Any other may be
+     * closed there. That group's own change then waits until it is open. */
     struct tn__seen_group opened = *group;
     opened.soundness.closed &= voters;
     opened.log.able |= ~voters;
@@ -237,6 +237,47 @@ static struct tn__step change_vote(const struct tn__seen *seen, const struct tn_
     return step_if(group->log.leads, kind, group, member);
 }
 
+/* A witness opens its groups on demand (X9), so it is never `closed`. A majority has a full voter. */
+static bool is_open_at_quorum(const struct tn__seen *seen, const struct tn__seen_group *group)
+{
+    const struct tn__soundness *soundness = &group->soundness;
+    tn_member_set lacking =
+        soundness->absent | soundness->closed | soundness->deleted | seen->unreported;
+    return is_majority(~lacking, seen->roster->voters);
+}
+
+/* With a voter that lacks its log, a group tolerates one failure less. A group that is closed at
+ * most voters has nothing to lose, and may never be opened again. No report shows whether a member
+ * can have a store, so only the learner itself waits for that. */
+struct tn__obstacle tn__plan_unopened_group(const struct tn__seen *seen, tn_member_set member)
+{
+    bool needs_store = seen->has_store && (member & seen->own) != 0;
+    for (uint32_t i = 0; i < seen->groups_count + seen->unopened_count; i++) {
+        const struct tn__seen_group *group = &seen->groups[i];
+        uint32_t key = group->placement.key;
+        bool is_needed = (key & TN_GROUP_ID_MAX) != TN_STORE_GROUP || needs_store;
+        if (!is_placed(group) && is_needed && (group->soundness.closed & member) != 0 &&
+            is_open_at_quorum(seen, group)) {
+            return tn__obstacle_of(seen, TN_OBSTACLE_CLOSED, key, member);
+        }
+    }
+    return done.why;
+}
+
+/* Is this learner sound, and has it opened what it must hold? Its leader checks that, too: the
+ * learner may run an older release, and a group may be opened after the step READY. */
+static struct tn__step check_learner(const struct tn__seen *seen,
+                                     const struct tn__seen_group *group, tn_member_set member)
+{
+    const struct tn__step step = tn__plan_check_sound(seen, group, member);
+    if (!is_done(step) || !is_cluster(group)) {
+        return step;
+    }
+    const struct tn__obstacle why = tn__plan_unopened_group(seen, member);
+    return why.kind != TN_OBSTACLE_NONE ? (struct tn__step){.kind = TN_STEP_WAIT, .why = why}
+                                        : done;
+}
+
 /* G3: the step that marks a learner as ready to vote. Its restart wait must be over, because the
  * new majority may need its vote on leases (J9). */
 static struct tn__step plan_readiness(const struct tn__seen *seen, tn_member_set member)
@@ -262,7 +303,7 @@ struct tn__step tn__plan_give_vote(const struct tn__seen *seen, const struct tn_
 {
     const struct tn__roster *roster = seen->roster;
     const struct tn__placement *placement = &group->placement;
-    struct tn__step step = tn__plan_check_sound(seen, group, member);
+    struct tn__step step = check_learner(seen, group, member);
     if (is_cluster(group) && (roster->ready & member) == 0) {
         return is_done(step) ? plan_readiness(seen, member) : step;
     }

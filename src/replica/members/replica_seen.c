@@ -321,6 +321,7 @@ void tn__replica_see_part(const struct tn__replica *replica, enum tn__seen_scope
     seen->closed_group = sees_all ? tn__replica_closed_group(replica) : TN_NO_GROUP;
     seen->closed_of_all =
         seen->closed_group != TN_NO_GROUP ? tn__replica_closed_group_of_all(replica) : TN_NO_GROUP;
+    seen->has_store = replica->world.has_store;
     seen->is_recent = replica->now < members->learned_at + SOON_NS;
     seen->may_be_deciding =
         may_be_deciding(replica, tn__roster_members(roster) & ~seen->view.connected);

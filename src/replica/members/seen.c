@@ -353,7 +353,9 @@ void tn__seen_add_cluster(struct tn__seen *seen, uint32_t key, const struct tn__
 
 bool tn__seen_has_caught_up(const struct tn__seen *seen)
 {
-    bool has = seen->is_current && seen->cluster.log.keeps_up && seen->closed_of_all == TN_NO_GROUP;
+    bool has = seen->is_current && seen->cluster.log.keeps_up &&
+               seen->closed_of_all == TN_NO_GROUP &&
+               tn__plan_unopened_group(seen, seen->own).kind == TN_OBSTACLE_NONE;
     for (uint32_t i = 0; i < seen->groups_count && has; i++) {
         const struct tn__seen_group *group = &seen->groups[i];
         bool counts = group->placement.version == 0 && group->log.is_open;

@@ -58,8 +58,8 @@ struct tn__seen_group tn__seen_group(const struct tn__seen *seen,
                                      const struct tn__placement *placement,
                                      const struct tn__own_log *log, bool is_erased);
 
-/* G3: does this learner keep up in the cluster log, and in each group on all members that has a
- * quorum? */
+/* G3: has this learner opened the groups that it must hold? Does it keep up in the cluster log, and
+ * in each group on all members that has a quorum? */
 bool tn__seen_has_caught_up(const struct tn__seen *seen);
 
 /* G2: is `newest` the configuration that the roster demands, or `placement` if it has a version? */
