@@ -9,8 +9,22 @@
 
 #define POLL_NS (50 * TN_MILLISECOND)
 
-/*   NONE --> ADDS or REMOVES --the cluster has taken the request--> SETTLES --all vote--> NONE */
-enum change_state { CHANGE_NONE = 0, CHANGE_ADDS, CHANGE_REMOVES, CHANGE_SETTLES };
+/*   NONE --> ADDS or REMOVES --the cluster has taken the request--> SETTLES --all vote--> NONE
+ *     |                                                                ^
+ *     '--> AWAITS_READY --no member is left to replace-----------------'
+ *            ^     |
+ *            |     '--ready--> WIPES --its program has ended--> REJOINS
+ *            '-------------------------it is admitted--------------'
+ */
+enum change_state {
+    CHANGE_NONE = 0,
+    CHANGE_ADDS,
+    CHANGE_REMOVES,
+    CHANGE_SETTLES,
+    CHANGE_AWAITS_READY,
+    CHANGE_WIPES,
+    CHANGE_REJOINS,
+};
 
 struct tn__calm_operator {
     struct tn__world *world;
@@ -20,8 +34,17 @@ struct tn__calm_operator {
     tn_time task_at;        /* TN_TIME_NEVER: it rests */
     tn_member_set restarts; /* the processes that the rolling restart has yet to stop */
     enum change_state change;
-    char name[2]; /* of the member that is added or removed */
+    char name[2];               /* of the member that is added, removed or replaced */
+    tn_member_set replacements; /* the processes that are yet to be replaced */
+    tn_member_set awaited;      /* AWAITS_READY: the processes that must be ready. WIPES: it ends */
+    bool is_witness;            /* the member that is replaced */
+    uint8_t disks_count;        /* of all newcomers; it makes their disk ids differ */
 };
+
+static bool is_replacing(const struct tn__calm_operator *op)
+{
+    return op->change >= CHANGE_AWAITS_READY;
+}
 
 /* ---- Restarts -------------------------------------------------------------------------------- */
 
@@ -61,7 +84,7 @@ static void continue_restarts(struct tn__calm_operator *op, uint32_t endpoint)
 {
     op->restarts &= tn__roster_members(op->truth->roster);
     int32_t next = tn__operator_pick(op->faults, op->restarts);
-    if (next >= 0 && are_all_started(op->world) &&
+    if (next >= 0 && !is_replacing(op) && are_all_started(op->world) &&
         tn__world_may_stop(op->world, endpoint, (uint32_t)next)) {
         op->restarts &= ~tn__member_bit((uint32_t)next);
         end_program(op, (uint32_t)next);
@@ -70,14 +93,27 @@ static void continue_restarts(struct tn__calm_operator *op, uint32_t endpoint)
 
 /* ---- Members --------------------------------------------------------------------------------- */
 
+/* A replacement uses a free index and a new id. It ignores MAY STOP, so no restart overlaps it. */
+static bool can_replace_all(const struct tn__calm_operator *op)
+{
+    struct tn__roster last = *op->truth->roster;
+    last.last_id += (tn_node_id)__builtin_popcount(tn__roster_members(&last));
+    return tn__operator_has_room(op->faults, &last) && op->restarts == 0 &&
+           are_all_started(op->world);
+}
+
 static void begin_change(struct tn__calm_operator *op)
 {
     const struct tn__roster *roster = op->truth->roster;
     tn_member_set members = tn__roster_members(roster);
     bool may_remove = __builtin_popcount(members) > TN_CALM_MEMBERS_MIN;
-    if (tn__operator_has_room(op->faults, roster) &&
-        (!may_remove || tn__faults_below(op->faults, 2) == 0)) {
+    if (can_replace_all(op) && tn__faults_below(op->faults, 2) == 0) {
+        op->change = CHANGE_AWAITS_READY;
+        op->awaited = op->replacements = members;
+    } else if (tn__operator_has_room(op->faults, roster) &&
+               (!may_remove || tn__faults_below(op->faults, 2) == 0)) {
         op->change = CHANGE_ADDS;
+        op->is_witness = false;
         op->name[0] = (char)('A' + roster->last_id - TN_CALM_MEMBERS_MIN);
     } else if (may_remove) {
         op->change = CHANGE_REMOVES;
@@ -85,18 +121,65 @@ static void begin_change(struct tn__calm_operator *op)
     }
 }
 
-static bool admit(struct tn__calm_operator *op, uint32_t endpoint)
+/* A machine with an empty disk joins under `name`. Returns its process, or TN_WORLD_NONE. */
+static uint32_t admit(struct tn__calm_operator *op, uint32_t endpoint)
 {
+    const struct tn__roster *roster = op->truth->roster;
+    int32_t former = tn__roster_find_name(roster, op->name);
     uint8_t disk_id[16];
+    char address[TN_ADDRESS_BYTES_MAX + 1] = {op->name[0]};
+    if (former >= 0) {
+        memcpy(address, roster->addresses[former], sizeof(address));
+    }
     memset(disk_id, op->name[0], sizeof(disk_id));
+    disk_id[0] = op->disks_count;
     const struct tn__newcomer newcomer = {
-        .name = op->name, .address = op->name, .disk_id = disk_id};
+        .name = op->name, .address = address, .disk_id = disk_id, .is_witness = op->is_witness};
     uint32_t place;
     if (tn__world_admit(op->world, endpoint, &newcomer, &place) != TN_OK) {
-        return false;
+        return TN_WORLD_NONE;
     }
+    op->disks_count++;
     tn__faults_start(op->faults, place);
+    return place;
+}
+
+static bool are_ready(const struct tn__world *world, tn_member_set processes)
+{
+    for (; processes != 0; processes &= processes - 1) {
+        if (!tn__world_is_ready(world, (uint32_t)__builtin_ctz(processes))) {
+            return false;
+        }
+    }
     return true;
+}
+
+static void replace_next(struct tn__calm_operator *op)
+{
+    int32_t next = tn__operator_pick(op->faults, op->replacements);
+    op->change = next >= 0 ? CHANGE_WIPES : CHANGE_SETTLES;
+    if (next >= 0) {
+        op->awaited = tn__member_bit((uint32_t)next);
+        op->replacements &= ~op->awaited;
+        op->name[0] = op->truth->roster->names[next][0];
+        op->is_witness = tn__world_is_witness(op->world, (uint32_t)next);
+        op->faults->op.stopped |= op->awaited; /* it is not started again */
+        end_program(op, (uint32_t)next);
+    }
+}
+
+static void continue_replacement(struct tn__calm_operator *op, uint32_t endpoint)
+{
+    uint32_t process = (uint32_t)__builtin_ctz(op->awaited);
+    if (op->change == CHANGE_AWAITS_READY && are_ready(op->world, op->awaited)) {
+        replace_next(op);
+    } else if (op->change == CHANGE_WIPES && !tn__world_is_up(op->world, process)) {
+        tn__operator_destroy(op->faults, process);
+        op->change = CHANGE_REJOINS;
+    } else if (op->change == CHANGE_REJOINS && (process = admit(op, endpoint)) != TN_WORLD_NONE) {
+        op->change = CHANGE_AWAITS_READY;
+        op->awaited = tn__member_bit(process);
+    }
 }
 
 static bool is_settled(const struct tn__calm_operator *op)
@@ -113,10 +196,12 @@ static bool is_settled(const struct tn__calm_operator *op)
 /* A request that is refused, as while another member restarts, is repeated. */
 static void continue_change(struct tn__calm_operator *op, uint32_t endpoint)
 {
-    if (op->change == CHANGE_SETTLES && is_settled(op)) {
+    if (is_replacing(op)) {
+        continue_replacement(op, endpoint);
+    } else if (op->change == CHANGE_SETTLES && is_settled(op)) {
         op->change = CHANGE_NONE;
         op->world->counts.member_changes++;
-    } else if ((op->change == CHANGE_ADDS && admit(op, endpoint)) ||
+    } else if ((op->change == CHANGE_ADDS && admit(op, endpoint) != TN_WORLD_NONE) ||
                (op->change == CHANGE_REMOVES &&
                 (tn__roster_find_name(op->truth->roster, op->name) < 0 ||
                  tn__world_remove(op->world, endpoint, op->name) == TN_OK))) {
@@ -201,11 +286,13 @@ void tn__calm_operator_rest(struct tn__calm_operator *op)
 {
     op->task_at = TN_TIME_NEVER;
     op->restarts = tn__first_member(op->restarts);
+    op->replacements = tn__first_member(op->replacements);
 }
 
 const char *tn__calm_operator_unfinished(const struct tn__calm_operator *op)
 {
     return !are_all_started(op->world) ? "a stop does not end"
+           : is_replacing(op)          ? "a replacement of members does not end"
            : op->change != CHANGE_NONE ? "a change of members does not end"
            : op->restarts != 0         ? "a member may never stop"
                                        : NULL;
