@@ -160,8 +160,9 @@ def replace_leader(members):
     leader.wipe()
     leader.start()
     leader.await_ready()
-    suite.check("the new member votes",
-                wait_for(lambda: roles().get(leader.name) == "voter"), roles())
+    before_ready = leader.log.read_text().partition("\nready\n")[0]
+    suite.check("the new member is ready only as a voter", "promoted to voter" in before_ready,
+                before_ready)
     check_each_job_has_run_once("when the leader's machine is replaced")
 
 
