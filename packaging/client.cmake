@@ -1,6 +1,7 @@
 # libtenure-client (tenure/client.h): src/client, and these files of lower folders. It has no node.
 set(TN_CLIENT_FILES
-    base/address_text.c base/base64.c base/conditions.c base/error.c base/text.c
+    base/address_text.c base/base64.c base/conditions.c base/error.c base/plain.c base/text.c
+    base/visible.c
     flags/flag_values.c http/answer.c
     locks/client/*.c locks/durable_queue.c locks/lock_words.c locks/other_kind.c locks/watch/*.c
     net/address.c net/certificate.c net/cluster_key.c net/derived.c net/derived_keys.c

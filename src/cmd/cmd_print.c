@@ -8,59 +8,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/plain.h"
+#include "base/visible.h"
 
-/* The longest visible form of a character: <U+10FFFF>. */
-#define SHOWN_BYTES_MAX 10U
 #define UTF8_BYTES_MAX 4U
-
-/* Beside what is hidden everywhere: a blank pattern of Braille, no characters, and those without an
- * agreed shape. */
-static bool is_hidden(uint32_t character)
-{
-    return tn__plain_is_hidden(character) || character == 0x2800 ||
-           (character >= 0xFFFE && character <= 0xFFFF) || character >= 0xF0000;
-}
-
-/* Write one character in its visible form to `out`, which has room for SHOWN_BYTES_MAX and a
- * terminator. Returns how many bytes of `text` it took. */
-static size_t show(const char *text, char *out, size_t room)
-{
-    uint32_t character = 0;
-    size_t length = tn__plain_decode(text, strnlen(text, UTF8_BYTES_MAX), &character);
-    if (length == 0) {
-        snprintf(out, room, "<%02X>", (unsigned char)text[0]);
-        return 1;
-    }
-    if (is_hidden(character)) {
-        snprintf(out, room, "<U+%04X>", character);
-    } else {
-        memcpy(out, text, length);
-        out[length] = '\0';
-    }
-    return length;
-}
 
 void tn__cmd_visible(char *out, size_t size, const char *text)
 {
-    size_t at = 0;
-    char shown[16];
-    while (*text != '\0') {
-        if (*text >= ' ' && *text <= '~' && at + 1 < size) {
-            out[at++] = *text++;
-            continue;
-        }
-        text += show(text, shown, sizeof(shown));
-        size_t length = strlen(shown);
-        if (at + length >= size) {
-            break;
-        }
-        memcpy(out + at, shown, length);
-        at += length;
-    }
-    if (size > 0) {
-        out[at] = '\0';
-    }
+    tn__visible_copy(out, size, text);
 }
 
 /* How many of the first bytes are printable ASCII. The compiler vectorises the inner loop. */
@@ -94,10 +48,10 @@ void tn__cmd_write_visible(FILE *out, const uint8_t *bytes, size_t count)
             fputs("<U+0000>", out);
         } else {
             char character[UTF8_BYTES_MAX + 1] = "";
-            char shown[SHOWN_BYTES_MAX + 1];
+            char shown[TN_VISIBLE_BYTES_MAX + 1];
             memcpy(character, bytes + at,
                    count - at < UTF8_BYTES_MAX ? count - at : UTF8_BYTES_MAX);
-            length = show(character, shown, sizeof(shown));
+            length = tn__visible_character(character, shown);
             fputs(shown, out);
         }
         at += length;
@@ -112,26 +66,47 @@ void tn__cmd_print(FILE *out, const char *format, ...)
     va_end(arguments);
 }
 
-void tn__cmd_print_list(FILE *out, const char *format, va_list arguments)
+/* The text with a blank for each line end of the format. So the line ends that remain are those of
+ * the arguments. NULL: out of memory. */
+static char *format_in_one_line(const char *format, va_list arguments)
 {
     char *text = NULL;
-    int length = vasprintf(&text, format, arguments);
-    char *line = length < 0 ? NULL : malloc((size_t)length * SHOWN_BYTES_MAX + 1);
-    if (line == NULL) {
-        fputs("out of memory\n", out);
-        free(length < 0 ? NULL : text);
-        return;
+    char *flat = strdup(format);
+    for (char *end = flat; end != NULL && (end = strchr(end, '\n')) != NULL;) {
+        *end = ' ';
     }
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wformat-nonliteral" /* it has the conversions of `format` */
+    int length = flat != NULL ? vasprintf(&text, flat, arguments) : -1;
+#pragma GCC diagnostic pop
+    free(flat);
+    return length < 0 ? NULL : text;
+}
+
+void tn__cmd_print_list(FILE *out, const char *format, va_list arguments)
+{
+    va_list again;
+    va_copy(again, arguments);
+    char *flat = format_in_one_line(format, again);
+    va_end(again);
+    char *text = NULL;
+    int length = flat != NULL ? vasprintf(&text, format, arguments) : -1;
+    char *line = length < 0 ? NULL : malloc((size_t)length * TN_VISIBLE_BYTES_MAX + 1);
     char *end = line;
-    for (const char *at = text; *at != '\0';) {
-        if (*at == '\n') {
-            *end++ = *at++;
+    for (size_t at = 0; line != NULL && text[at] != '\0';) {
+        if (text[at] != flat[at] || (text[at] >= ' ' && text[at] <= '~')) {
+            *end++ = text[at++];
         } else {
-            at += show(at, end, SHOWN_BYTES_MAX + 1);
+            at += tn__visible_character(text + at, end);
             end += strlen(end);
         }
     }
-    (void)fwrite(line, 1, (size_t)(end - line), out);
+    if (line != NULL) {
+        (void)fwrite(line, 1, (size_t)(end - line), out);
+    } else {
+        fputs("out of memory\n", out);
+    }
     free(line);
-    free(text);
+    free(length < 0 ? NULL : text);
+    free(flat);
 }

@@ -1,8 +1,6 @@
 /* Printing text that others have chosen: names of locks, labels, messages of a server.
  *
- * Such text may contain characters that command a terminal, reverse the order of what is shown, or
- * are invisible. All output for people goes through tn__cmd_print(), which shows these characters
- * by their number instead: <U+009B>; a byte that is not UTF-8 as <9B>. */
+ * All output for people goes through these functions, which use the form of base/visible.h. */
 #ifndef TN_CMD_CMD_PRINT_H
 #define TN_CMD_CMD_PRINT_H
 
@@ -10,15 +8,14 @@
 #include <stdint.h>
 #include <stdio.h>
 
-/* Copy `text` with such characters made visible. Line ends are among them. The result is cut to
- * `size` bytes, terminator included, at a character. */
+/* As tn__visible_copy(). */
 void tn__cmd_visible(char *out, size_t size, const char *text);
 
 /* Write bytes in the same form, and a zero byte as <U+0000>. */
 void tn__cmd_write_visible(FILE *out, const uint8_t *bytes, size_t count);
 
-/* As fprintf(3). Line ends are printed as they are. A stream without a buffer gets one write, so
- * the lines of processes that share a standard error do not mix. */
+/* As fprintf(3). Only the line ends of the format end a line. A stream without a buffer gets one
+ * write, so the lines of processes that share a standard error do not mix. */
 __attribute__((format(printf, 2, 3))) void tn__cmd_print(FILE *out, const char *format, ...);
 __attribute__((format(printf, 2, 0))) void tn__cmd_print_list(FILE *out, const char *format,
                                                               va_list arguments);

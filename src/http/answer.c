@@ -135,3 +135,9 @@ bool tn__response_end(struct tn__response *response)
     }
     return response->state == TN_RESPONSE_DONE;
 }
+
+const char *tn__response_phrase(int status)
+{
+    const char *phrase = http_status_str((enum http_status)status);
+    return *phrase == '<' ? "" : phrase; /* "<unknown>" */
+}

@@ -45,4 +45,7 @@ size_t tn__response_feed(struct tn__response *response, const char *bytes, size_
 /* The connection has ended: is the response whole? */
 bool tn__response_end(struct tn__response *response);
 
+/* The usual words for a status, such as "Bad Gateway"; "": it has none. Static. */
+const char *tn__response_phrase(int status);
+
 #endif

@@ -82,15 +82,15 @@ static void a_cut_leaves_whole_characters(void **state)
     assert_string_equal(shown, "a");
 }
 
-static void printing_keeps_line_ends_only(void **state)
+static void printing_keeps_only_the_line_ends_of_the_format(void **state)
 {
     (void)state;
     char *text = NULL;
     size_t size = 0;
     FILE *out = open_memstream(&text, &size);
-    tn__cmd_print(out, "%s: %d\n", "a\tb", 5);
+    tn__cmd_print(out, "%s: %d\n%s\n", "a\tb", 5, "\nc d\n");
     fclose(out);
-    assert_string_equal(text, "a<U+0009>b: 5\n");
+    assert_string_equal(text, "a<U+0009>b: 5\n<U+000A>c d<U+000A>\n");
     free(text);
 }
 
@@ -118,7 +118,7 @@ int main(void)
         cmocka_unit_test(what_turns_or_hides_text_is_shown),
         cmocka_unit_test(bytes_that_are_not_utf8_are_shown),
         cmocka_unit_test(a_cut_leaves_whole_characters),
-        cmocka_unit_test(printing_keeps_line_ends_only),
+        cmocka_unit_test(printing_keeps_only_the_line_ends_of_the_format),
         cmocka_unit_test(a_line_is_one_write),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

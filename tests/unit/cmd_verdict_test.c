@@ -74,6 +74,7 @@ static void each_answer_has_its_verdict(void **state)
         {409, FINAL, "{'error':'held','message':'no leader is locked by n1'}"},
         {409, FINAL, "{'error':'conflict','message':'witnesses would be a majority'}"},
         {504, FINAL, "{'error':'timeout'}"},
+        {400, FINAL, "{'error':'tls'}"},
         {409, NOT_DONE, "{'error':'conflict','cause':'no_quorum'}"},
         {409, NOT_DONE, "{'error':'conflict','cause':'of a later release'}"},
         {503, NOT_DONE, "{'error':'stopping','cause':'removed'}"},

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/numbers.h"
+#include "base/visible.h"
 #include "client/calls/caller.h"
 #include "client/calls/unit_settings.h"
 
@@ -19,7 +20,9 @@ void tn__caller_warn(const struct tn__caller *caller, const char *format, ...)
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    caller->on_warning(text, caller->data);
+    char line[sizeof(text)];
+    tn__visible_copy(line, sizeof(line), text);
+    caller->on_warning(line, caller->data);
 }
 
 static const char *file_of_etcdctl(const struct tn__caller *caller, const char *variable)
@@ -82,6 +85,19 @@ void tn__caller_find_credentials(struct tn__caller *caller,
     }
 }
 
+/* A client that has no TLS at all sends its password in the clear on purpose. */
+static void omit_needless_password_warning(struct tn__caller *caller)
+{
+    bool has_tls = caller->tls.ca_file != NULL;
+    for (uint32_t i = 0; i < caller->nodes_count; i++) {
+        has_tls = has_tls || caller->nodes[i].secure;
+    }
+    caller->tls.password_warning = has_tls ? caller->tls.password_warning : NULL;
+    for (uint32_t i = 0; i < caller->nodes_count; i++) {
+        caller->nodes[i].tls.password_warning = caller->tls.password_warning;
+    }
+}
+
 int tn__caller_open(struct tn__caller *caller, const struct tn__endpoint_list *endpoints,
                     char why[TN_HTTP_WHY_BYTES])
 {
@@ -101,6 +117,7 @@ int tn__caller_open(struct tn__caller *caller, const struct tn__endpoint_list *e
         }
         caller->nodes_count++;
     }
+    omit_needless_password_warning(caller);
     return TN_OK;
 }
 

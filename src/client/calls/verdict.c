@@ -3,9 +3,9 @@
 
 #include <string.h>
 
-#include <http_parser.h>
-
 #include <tenure/error.h>
+
+#include "http/answer.h"
 
 /* Status codes of gRPC. */
 enum {
@@ -74,18 +74,31 @@ static const struct own_error {
     int status;
     enum tn__answer_verdict verdict;
 } own_errors[] = {
-    {"bad_request", 400, TN_ANSWER_FINAL},     {"unauthorized", 401, TN_ANSWER_FINAL},
-    {"forbidden", 403, TN_ANSWER_FINAL},       {"not_found", 404, TN_ANSWER_FINAL},
-    {"no_holding", 404, TN_ANSWER_FINAL},      {"method", 405, TN_ANSWER_FINAL},
-    {"slow", 408, TN_ANSWER_NOT_DONE},         {"held", 409, TN_ANSWER_FINAL},
-    {"not_owner", 409, TN_ANSWER_FINAL},       {"repeated", 409, TN_ANSWER_ASK_ANOTHER},
-    {"ending", 409, TN_ANSWER_FINAL},          {"reserved", 409, TN_ANSWER_FINAL},
-    {"conflict", 409, TN_ANSWER_FINAL},        {"too_large", 413, TN_ANSWER_FINAL},
-    {"limit", 429, TN_ANSWER_NOT_DONE},        {"not_offered", 501, TN_ANSWER_FINAL},
-    {"busy", 503, TN_ANSWER_ASK_ANOTHER},      {"no_quorum", 503, TN_ANSWER_ASK_ANOTHER},
-    {"undecided", 503, TN_ANSWER_ASK_ANOTHER}, {"stopping", 503, TN_ANSWER_ASK_ANOTHER},
-    {"joining", 503, TN_ANSWER_NOT_DONE},      {"unreachable", 503, TN_ANSWER_ASK_ANOTHER},
-    {"witness", 503, TN_ANSWER_NOT_DONE},      {"timeout", 504, TN_ANSWER_FINAL},
+    {"bad_request", 400, TN_ANSWER_FINAL},
+    {"tls", 400, TN_ANSWER_FINAL},
+    /* from net/tls_derived.c, to a request without TLS */ {"unauthorized", 401, TN_ANSWER_FINAL},
+    {"forbidden", 403, TN_ANSWER_FINAL},
+    {"not_found", 404, TN_ANSWER_FINAL},
+    {"no_holding", 404, TN_ANSWER_FINAL},
+    {"method", 405, TN_ANSWER_FINAL},
+    {"slow", 408, TN_ANSWER_NOT_DONE},
+    {"held", 409, TN_ANSWER_FINAL},
+    {"not_owner", 409, TN_ANSWER_FINAL},
+    {"repeated", 409, TN_ANSWER_ASK_ANOTHER},
+    {"ending", 409, TN_ANSWER_FINAL},
+    {"reserved", 409, TN_ANSWER_FINAL},
+    {"conflict", 409, TN_ANSWER_FINAL},
+    {"too_large", 413, TN_ANSWER_FINAL},
+    {"limit", 429, TN_ANSWER_NOT_DONE},
+    {"not_offered", 501, TN_ANSWER_FINAL},
+    {"busy", 503, TN_ANSWER_ASK_ANOTHER},
+    {"no_quorum", 503, TN_ANSWER_ASK_ANOTHER},
+    {"undecided", 503, TN_ANSWER_ASK_ANOTHER},
+    {"stopping", 503, TN_ANSWER_ASK_ANOTHER},
+    {"joining", 503, TN_ANSWER_NOT_DONE},
+    {"unreachable", 503, TN_ANSWER_ASK_ANOTHER},
+    {"witness", 503, TN_ANSWER_NOT_DONE},
+    {"timeout", 504, TN_ANSWER_FINAL},
 };
 
 /* "" if there is no such text. */
@@ -164,11 +177,9 @@ void tn__describe_foreign_answer(int status, const json_t *answer, struct tn__te
         tn__text_add(text, "does not answer like tenured: is it the client port?");
         return;
     }
-    const char *phrase = http_status_str((enum http_status)status);
-    tn__text_add(text, "answers with HTTP status %d", status);
-    if (*phrase != '<') { /* "<unknown>" */
-        tn__text_add(text, " %s", phrase);
-    }
+    const char *phrase = tn__response_phrase(status);
+    tn__text_add(text, "answers with HTTP status %d%s%s", status, *phrase != '\0' ? " " : "",
+                 phrase);
     const char *message = text_of(tn__error_in(answer), "message");
     message = *message != '\0' ? message : text_of(answer, "error");
     if (*message != '\0' && strcmp(message, phrase) != 0) {

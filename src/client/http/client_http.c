@@ -13,6 +13,7 @@
 #include "client/http/client_wait.h"
 #include "client/http/connection.h"
 #include "client/http/pool.h"
+#include "client/http/password_warning.h"
 #include "net/address.h"
 #include "os/clock.h"
 
@@ -177,6 +178,7 @@ static int send_request(struct tn__http *http, const char *method, const char *p
                         const char *body, tn_time deadline)
 {
     size_t body_bytes = body == NULL ? 0 : strlen(body);
+    tn__password_warn(http, path);
     /* etcd 3.4 refuses a login that carries an expired token. */
     const char *token = strcmp(path, TN_HTTP_LOGIN_PATH) == 0 ? "" : tn__http_token(http);
     size_t size = strlen(path) + strlen(token) + body_bytes + TN_FLAG_HOST_BYTES + 256;

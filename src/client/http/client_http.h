@@ -67,7 +67,8 @@ struct tn__http_tls {
     bool trusts_system;  /* also the system's authorities, in addition to `ca_file` */
     const char *certificate_file;
     const char *key_file;
-    struct tn__http_login *login; /* NULL: the client has no user */
+    struct tn__http_login *login;                  /* NULL: the client has no user */
+    struct tn__password_warning *password_warning; /* NULL: none is given */
     /* If set, the client derives its CAs and a certificate of root from this key (key_files.h). */
     const char *cluster_key_file;
     /* The process is another program's: no prompt for a passphrase, and its core dumps stay on. */

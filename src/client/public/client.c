@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/numbers.h"
+#include "base/visible.h"
 #include "client/calls/login.h"
 #include "client/locks/outer.h"
 #include "client/public/client_internal.h"
@@ -26,10 +27,12 @@ struct tn__why tn__why_begin(char *text, size_t size)
 
 int tn__why_fail(struct tn__why why, int error, const char *format, ...)
 {
+    char text[2 * TN_CALL_MESSAGE_BYTES];
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(why.text, why.size, format, arguments);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
+    tn__visible_copy(why.text, why.size, text);
     return error;
 }
 
@@ -100,6 +103,7 @@ static struct tn__channel *open_channel(struct tn_client *client)
     caller->timeout = options->timeout;
     caller->tls = options->tls;
     caller->tls.pool = client->pool;
+    caller->tls.password_warning = &client->password_warning;
     caller->on_warning = options->on_warning;
     caller->data = options->data;
     caller->user = options->login != NULL ? json_loads(options->login, 0, NULL) : NULL;
@@ -246,6 +250,8 @@ int tn_client_open(const char *const *options, void (*on_warning)(const char *te
     opened->process = getpid();
     opened->options.on_warning = on_warning;
     opened->options.data = data;
+    opened->password_warning.on_warning = on_warning;
+    opened->password_warning.data = data;
     int error = configure(opened, options, reason);
     if (error != TN_OK) {
         drop_reference(opened);

@@ -13,6 +13,7 @@
 
 #include <tenure/client.h>
 
+#include "client/http/password_warning.h"
 #include "client/public/options.h"
 
 struct tn__channel {
@@ -26,6 +27,7 @@ struct tn_client {
     struct tn__client_options options;
     json_t *outer; /* see outer.h; only read */
     struct tn__pool *pool;
+    struct tn__password_warning password_warning;
     pid_t process;
     int cancel; /* an eventfd: readable after `is_cancelled` is set */
     atomic_bool is_cancelled;
@@ -47,7 +49,7 @@ struct tn__why {
 /* Empties the buffer. */
 struct tn__why tn__why_begin(char *text, size_t size);
 
-/* Write the reason, and return `error`. */
+/* Write the reason as one line (base/visible.h), and return `error`. */
 __attribute__((format(printf, 3, 4))) int tn__why_fail(struct tn__why why, int error,
                                                        const char *format, ...);
 

@@ -120,6 +120,9 @@ int tn__tool_unanswered(struct tn__tool *tool, const struct tn__call_failure *fa
 int tn__tool_request(struct tn__tool *tool, const struct tn__call_request *request,
                      struct tn__call_answer *answer);
 
+/* The same for the release of a plain lock by its id, at most once. `body` is taken over. */
+int tn__tool_release(struct tn__tool *tool, json_t *body, struct tn__call_answer *answer);
+
 /* Short for tn__tool_request() with a repeatable request. TN_OK or, after a
  * complaint, an error; `*status` is then the command's status. */
 int tn__tool_call(struct tn__tool *tool, const char *method, const char *path, json_t *body,

@@ -212,13 +212,13 @@ static int acquire(struct tn__tool *tool)
 static int release(struct tn__tool *tool)
 {
     struct tn__call_answer answer;
-    int status = TN_CMD_FAILED;
     json_t *body = json_pack("{s:s}", "holding", tool->options.arguments[0]);
     if (body == NULL) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
                              "this is not a holding that tenure acquire has printed");
     }
-    if (tn__tool_call(tool, "POST", "/v1/release", body, "no_holding", &answer, &status) != TN_OK) {
+    int status = tn__tool_release(tool, body, &answer);
+    if (status != TN_CMD_DONE) {
         return status;
     }
     return answer.status == 200 ? show_release(tool, answer.json) : tn__tool_refused(tool, &answer);

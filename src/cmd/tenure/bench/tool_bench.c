@@ -4,6 +4,10 @@
  * bound on the rate it rests before. Each has a connection of its own over gRPC, or some share one.
  * One thread serves them all, so that little of the machine goes to the load.
  *
+ * A connection whose server leaves gets no further requests. When the others are answered, or when
+ * it breaks, the next endpoint takes its place. That one gets the requests that were held back or
+ * refused, and the watchers go on there at the revisions that they have reached.
+ *
  *     put         sets one of KEYS_COUNT keys after the other
  *     txn         sets a key of the client's own if it has its last revision, as Kubernetes does
  *     range       reads the keys of put, linearizable
@@ -69,6 +73,7 @@ struct client {
     size_t locked_bytes;
     tn_time begun;
     bool answered;
+    bool is_held;                /* its request waits for the next connection */
     uint32_t unseen;             /* watchers that have not seen its change */
     struct client *next_resting; /* until the next request is due */
 };
@@ -78,6 +83,8 @@ struct watch {
     struct tn__tool_call call;
     struct connection connection;
     uint32_t created;
+    uint32_t count;
+    int64_t *next_revisions; /* of each watcher, by its id; 0: it was never created */
 };
 
 struct bench {
@@ -175,6 +182,10 @@ static void ask(struct bench *bench, struct client *client)
     bool has_own_key =
         bench->operation == TXN || bench->operation == WATCH || bench->operation == LOCK;
     client->answered = false;
+    client->is_held = connection->grpc.is_leaving;
+    if (client->is_held) {
+        return;
+    }
     if (client->operation != KEEP_ALIVE || client->call.stream == 0) {
         tn__tool_call_begin(&client->call, &connection->grpc, operations[client->operation].method);
     }
@@ -296,7 +307,11 @@ static bool is_answered(struct client *client)
 static void take_answer(struct bench *bench, struct client *client)
 {
     char why[TN_HTTP_WHY_BYTES + 32];
-    if (client->answered || !is_answered(client)) {
+    if (client->answered || client->is_held || !is_answered(client)) {
+        return;
+    }
+    if (client->call.is_refused && tn__clock_now() - client->begun < bench->tool->caller.timeout) {
+        client->is_held = true;
         return;
     }
     client->answered = true;
@@ -337,7 +352,12 @@ static void take_events(struct bench *bench, struct watch *watch)
     tn__arena_init(&arena, &tn__tool_memory, MESSAGE_BYTES_MAX);
     while (tn__tool_call_next(&watch->call, &tn__etcd_watch_response_type, &arena, &response)) {
         watch->created += response.created && !response.canceled;
+        int64_t *next = &watch->next_revisions[(uint64_t)response.watch_id % watch->count];
+        if (response.created && *next == 0 && response.header != NULL) {
+            *next = response.header->revision + 1;
+        }
         for (size_t i = 0; i < response.events.count; i++) {
+            *next = response.events.at[i].kv->mod_revision + 1;
             take_event(bench, response.events.at[i].kv->key);
         }
         tn__arena_clear(&arena);
@@ -346,42 +366,106 @@ static void take_events(struct bench *bench, struct watch *watch)
 
 /* ---- Connections ----------------------------------------------------------------------------- */
 
+/* Connect to the first endpoint that accepts, from connection->endpoint on. */
 static bool open_one(struct bench *bench, struct connection *connection)
 {
-    struct tn__tool *tool = bench->tool;
+    const struct tn__caller *caller = &bench->tool->caller;
     struct tn__tool_grpc *grpc = &connection->grpc;
     struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET,
                                 .data.ptr = connection};
-    int error = tn__tool_grpc_open(grpc, tool->caller.nodes[connection->endpoint].endpoint,
-                                   &tool->caller.tls, tn__clock_now() + tool->caller.timeout);
-    if (error != TN_OK) {
-        snprintf(bench->why, sizeof(bench->why), "%s", grpc->http.why);
+    tn_time end = tn__clock_now() + caller->timeout;
+    for (uint32_t left = caller->nodes_count; left > 0; left--, connection->endpoint++) {
+        connection->endpoint %= caller->nodes_count;
+        if (tn__tool_grpc_open(grpc, caller->nodes[connection->endpoint].endpoint, &caller->tls,
+                               tn__http_share(end, left)) == TN_OK) {
+            return epoll_ctl(bench->epoll, EPOLL_CTL_ADD, grpc->http.socket, &event) == 0;
+        }
+        if (left == 1) {
+            snprintf(bench->why, sizeof(bench->why), "%s", grpc->http.why);
+        }
+        tn__tool_grpc_close(grpc);
     }
-    return error == TN_OK && epoll_ctl(bench->epoll, EPOLL_CTL_ADD, grpc->http.socket, &event) == 0;
+    return false;
 }
 
-/* A connection has ended. What was not answered has failed, and the clients go on over a new one.
- * False: there is none. */
-static bool lose(struct bench *bench, struct connection *connection)
+/* Each watcher watches all keys. */
+static bool open_watch(struct bench *bench, struct watch *watch)
 {
-    bool is_needed = bench->most == 0 || bench->begun < bench->most;
+    static const char first[] = KEYS_PREFIX;
+    char end[] = KEYS_PREFIX;
+    end[strlen(end) - 1] += 1;
+    if (!open_one(bench, &watch->connection)) {
+        return false;
+    }
+    watch->created = 0;
+    tn__tool_call_begin(&watch->call, &watch->connection.grpc, "etcdserverpb.Watch/Watch");
+    for (uint32_t i = 0; i < watch->count; i++) {
+        struct tn__etcd_watch_create_request create = {
+            .key = {(const uint8_t *)first, strlen(first)},
+            .range_end = {(const uint8_t *)end, strlen(end)},
+            .start_revision = watch->next_revisions[i],
+        };
+        tn__tool_call_add(&watch->call, &tn__etcd_watch_request_type,
+                          &(struct tn__etcd_watch_request){.which = 1, .create_request = &create},
+                          false);
+    }
+    wait_to_send(bench, &watch->connection);
+    return true;
+}
+
+/* A watch that its server ends for another reason than leaving would end at each member. */
+static bool move_watch(struct bench *bench, struct watch *watch)
+{
+    struct tn__tool_grpc *grpc = &watch->connection.grpc;
+    if (watch->created == 0 || (watch->call.is_over && !grpc->is_leaving)) {
+        snprintf(bench->why, sizeof(bench->why), "%.200s has ended the watch: %.200s",
+                 grpc->http.endpoint, grpc->http.why);
+        return false;
+    }
+    tn__tool_call_clear(&watch->call);
+    tn__tool_grpc_close(grpc);
+    watch->connection.endpoint++;
+    return open_watch(bench, watch);
+}
+
+static bool awaits_answer(const struct client *client, const struct connection *connection)
+{
+    return client->connection == connection && !client->answered && !client->is_held;
+}
+
+static bool has_open_requests(const struct bench *bench, const struct connection *connection)
+{
+    for (uint32_t i = 0; i < bench->clients_count; i++) {
+        if (awaits_answer(&bench->clients[i], connection)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Replace a connection. What was sent and not answered has failed. False: no endpoint accepts. */
+static bool move_clients(struct bench *bench, struct connection *connection)
+{
+    connection->grpc.is_leaving = true;
     for (uint32_t i = 0; i < bench->clients_count; i++) {
         struct client *client = &bench->clients[i];
+        if (awaits_answer(client, connection)) {
+            client->answered = true;
+            count_failure(bench, client, "has ended a connection");
+            finish(bench, client);
+        }
         if (client->connection == connection) {
-            is_needed = is_needed || !client->answered;
             tn__tool_call_clear(&client->call);
         }
     }
     tn__tool_grpc_close(&connection->grpc);
-    if (is_needed && !open_one(bench, connection)) {
+    connection->endpoint++;
+    if (!open_one(bench, connection)) {
         return false;
     }
     for (uint32_t i = 0; i < bench->clients_count; i++) {
-        struct client *client = &bench->clients[i];
-        if (client->connection == connection && !client->answered) {
-            client->answered = true;
-            count_failure(bench, client, "has ended a connection");
-            finish(bench, client);
+        if (bench->clients[i].connection == connection && bench->clients[i].is_held) {
+            ask(bench, &bench->clients[i]);
         }
     }
     return true;
@@ -391,25 +475,31 @@ static bool lose(struct bench *bench, struct connection *connection)
 static bool serve(struct bench *bench, const struct epoll_event *event)
 {
     struct connection *connection = event->data.ptr;
+    struct tn__tool_grpc *grpc = &connection->grpc;
     /* A short read ends the receiving. So only the event shows an end that came with the bytes. */
-    bool goes_on = tn__tool_grpc_receive(&connection->grpc) && (event->events & EPOLLRDHUP) == 0;
+    bool is_open = tn__tool_grpc_receive(grpc) && (event->events & EPOLLRDHUP) == 0;
     struct tn__tool_call *call;
     wait_to_send(bench, connection);
-    while ((call = tn__tool_grpc_news(&connection->grpc)) != NULL) {
+    if (grpc->is_leaving) {
+        transmit(bench); /* refuses the calls that nghttp2 has not sent yet */
+    }
+    while ((call = tn__tool_grpc_news(grpc)) != NULL) {
         if (connection->watch == NULL) {
             take_answer(bench, (struct client *)(void *)call);
         } else {
             take_events(bench, connection->watch);
-            goes_on = goes_on && !call->is_over;
         }
     }
-    if (!goes_on && connection->watch != NULL) {
-        snprintf(bench->why, sizeof(bench->why), "%.200s has ended the watch: %.200s",
-                 connection->grpc.http.endpoint, connection->grpc.http.why);
-        return false;
+    bool goes_on = true;
+    if (connection->watch != NULL && (!is_open || connection->watch->call.is_over)) {
+        goes_on = move_watch(bench, connection->watch);
+    } else if (connection->watch == NULL &&
+               (!is_open || (grpc->is_leaving && !has_open_requests(bench, connection)))) {
+        goes_on = move_clients(bench, connection);
     }
-    goes_on = goes_on || lose(bench, connection);
-    transmit(bench);
+    if (goes_on) {
+        transmit(bench);
+    }
     return goes_on;
 }
 
@@ -452,32 +542,21 @@ static bool open_clients(struct bench *bench)
 }
 
 /* Spread the watchers over the endpoints, the last one first, and wait until all servers know them.
- * Each watches all keys. */
+ */
 static bool open_watches(struct bench *bench)
 {
-    static const char first[] = KEYS_PREFIX;
-    char end[] = KEYS_PREFIX;
     uint32_t nodes_count = bench->tool->caller.nodes_count;
     uint32_t created = 0;
-    end[strlen(end) - 1] += 1;
-    struct tn__etcd_watch_create_request create = {
-        .key = {(const uint8_t *)first, strlen(first)},
-        .range_end = {(const uint8_t *)end, strlen(end)},
-    };
-    for (uint32_t i = 0; i < bench->watchers_count; i++) {
-        struct watch *watch = &bench->watches[i % nodes_count];
-        if (i < nodes_count) {
-            watch->connection.watch = watch;
-            watch->connection.endpoint = nodes_count - 1 - i;
-            if (!open_one(bench, &watch->connection)) {
-                return false;
-            }
-            tn__tool_call_begin(&watch->call, &watch->connection.grpc, "etcdserverpb.Watch/Watch");
-            wait_to_send(bench, &watch->connection);
+    for (uint32_t i = 0; i < nodes_count && i < bench->watchers_count; i++) {
+        struct watch *watch = &bench->watches[i];
+        watch->count = (bench->watchers_count - i + nodes_count - 1) / nodes_count;
+        watch->next_revisions = calloc(watch->count, sizeof(int64_t));
+        tn_assert(watch->next_revisions != NULL);
+        watch->connection.watch = watch;
+        watch->connection.endpoint = nodes_count - 1 - i;
+        if (!open_watch(bench, watch)) {
+            return false;
         }
-        tn__tool_call_add(&watch->call, &tn__etcd_watch_request_type,
-                          &(struct tn__etcd_watch_request){.which = 1, .create_request = &create},
-                          false);
     }
     transmit(bench);
     bench->heard_at = tn__clock_now();
@@ -540,6 +619,7 @@ static void close_all(struct bench *bench)
     for (uint32_t i = 0; i < bench->tool->caller.nodes_count; i++) {
         tn__tool_call_clear(&bench->watches[i].call);
         tn__tool_grpc_close(&bench->watches[i].connection.grpc);
+        free(bench->watches[i].next_revisions);
     }
     free(bench->clients);
     free(bench->connections);

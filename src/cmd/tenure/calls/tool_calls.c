@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/http/password_warning.h"
 #include "cmd/tenure/access/tool_auth.h"
 #include "os/journal.h"
 
@@ -14,6 +15,8 @@ static void print_warning(const char *text, void *data)
     (void)data;
     tn__cmd_print(stderr, "%stenure: %s\n", tn__journal_stderr(TN_LEVEL_WARNING), text);
 }
+
+static struct tn__password_warning password_warning = {.on_warning = print_warning};
 
 bool tn__tool_open_at(struct tn__tool *tool, const char *endpoints, const char *ca,
                       const char *certificate, const char *key)
@@ -24,6 +27,7 @@ bool tn__tool_open_at(struct tn__tool *tool, const char *endpoints, const char *
     const struct tn__flags *options = &tool->options;
     tool->caller.on_warning = print_warning;
     tool->caller.timeout = tn__flag_duration(options, "timeout");
+    tool->caller.tls.password_warning = &password_warning;
     tool->caller.tls.ca_file = tn__flag_text(options, ca);
     tool->caller.tls.certificate_file = tn__flag_text(options, certificate);
     tool->caller.tls.key_file = tn__flag_text(options, key);
@@ -135,9 +139,27 @@ int tn__tool_request(struct tn__tool *tool, const struct tn__call_request *reque
                      struct tn__call_answer *answer)
 {
     struct tn__call_failure failure;
-    return tn__caller_send(&tool->caller, request, answer, &failure)
-               ? TN_CMD_DONE
-               : tn__tool_unanswered(tool, &failure);
+    if (!tn__caller_send(&tool->caller, request, answer, &failure)) {
+        return tn__tool_unanswered(tool, &failure);
+    }
+    /* tool_store.c has its own words for the errors of etcd's API. */
+    if (request->is_once && failure.may_be_done && strncmp(request->path, "/v1/", 4) == 0) {
+        json_object_set_new(
+            answer->json, "message",
+            json_sprintf("%s. " TN_CALL_MAY_BE_DONE, tn__refusal_message(answer->json)));
+    }
+    return TN_CMD_DONE;
+}
+
+/* A second release would report that the lock has ended before. */
+int tn__tool_release(struct tn__tool *tool, json_t *body, struct tn__call_answer *answer)
+{
+    const struct tn__call_request request = {.method = "POST",
+                                             .path = "/v1/release",
+                                             .body = body,
+                                             .is_once = true,
+                                             .elsewhere = "no_holding"};
+    return tn__tool_request(tool, &request, answer);
 }
 
 int tn__tool_call(struct tn__tool *tool, const char *method, const char *path, json_t *body,

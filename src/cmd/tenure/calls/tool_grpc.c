@@ -79,6 +79,9 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
         size_t length = value_length < room ? value_length : room;
         memcpy(http->why, value, length);
         http->why[length] = '\0';
+    } else if (strcmp((const char *)name, "tenure-cause") == 0) { /* nghttp2 terminates both */
+        call->is_refused = strcmp((const char *)value, "stopping") == 0 ||
+                           strcmp((const char *)value, "stopped") == 0;
     }
     return 0;
 }
@@ -99,13 +102,22 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
 
 static int on_close(nghttp2_session *session, int32_t id, uint32_t code, void *data)
 {
-    (void)code;
-    (void)data;
+    struct tn__tool_grpc *grpc = data;
     struct tn__tool_call *call = nghttp2_session_get_stream_user_data(session, id);
     if (call != NULL) {
         call->is_over = true;
+        call->is_refused = call->is_refused || code == NGHTTP2_REFUSED_STREAM;
+        grpc->is_leaving = grpc->is_leaving || call->is_refused;
         tell(call);
     }
+    return 0;
+}
+
+static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *data)
+{
+    (void)session;
+    struct tn__tool_grpc *grpc = data;
+    grpc->is_leaving = grpc->is_leaving || frame->hd.type == NGHTTP2_GOAWAY;
     return 0;
 }
 
@@ -144,6 +156,7 @@ static void make_session(struct tn__tool_grpc *grpc)
     nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_close);
+    nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
     error = nghttp2_session_client_new(&grpc->session, callbacks, grpc);
     nghttp2_session_callbacks_del(callbacks);
     tn_assert(error == 0);
@@ -240,7 +253,7 @@ void tn__tool_call_begin(struct tn__tool_call *call, struct tn__tool_grpc *grpc,
     call->grpc = grpc;
     call->out.length = call->out_at = 0;
     call->in.length = call->in_at = 0;
-    call->ends = call->is_idle = false;
+    call->ends = call->is_idle = call->is_refused = false;
     call->status = -1;
     call->stream =
         nghttp2_submit_request(grpc->session, NULL, headers, headers_count, &provider, call);

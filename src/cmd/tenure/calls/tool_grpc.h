@@ -22,6 +22,7 @@ struct tn__tool_call {
     bool ends;                  /* the client sends no further message */
     bool is_idle;               /* nghttp2 has found `out` empty */
     bool is_over;               /* it has its status */
+    bool is_refused;            /* a server that leaves has not executed it */
     int status;                 /* of gRPC; -1: the stream was reset */
     struct tn__buffer out;      /* messages that wait, from `out_at` on */
     size_t out_at;
@@ -37,6 +38,7 @@ struct tn__tool_grpc {
     struct tn__tool_call *news; /* calls that something has come for */
     struct tn__buffer wire;     /* bytes for the socket, from `wire_at` on */
     size_t wire_at;
+    bool is_leaving; /* the server takes no further calls on this connection */
 };
 
 /* Connect. Errors, with http.why filled: those of tn__http_connect(). */

@@ -116,7 +116,7 @@ static int flush(struct migration *migration)
     migration->operations = json_array();
     migration->operations_bytes = 0;
     int status =
-        tn__tool_ask(migration->to.tool, alone ? "/v3/kv/put" : "/v3/kv/txn", request, &answer);
+        tn__tool_change(migration->to.tool, alone ? "/v3/kv/put" : "/v3/kv/txn", request, &answer);
     if (status == TN_CMD_DONE) {
         json_decref(answer.json);
     }
@@ -250,7 +250,7 @@ static int copy_lease(struct migration *migration, json_int_t id)
     }
     status = find_lease(&migration->to, id, &left_there, &granted_there);
     if (status == TN_CMD_DONE && left_there < 0) {
-        status = tn__tool_ask(
+        status = tn__tool_change(
             migration->to.tool, "/v3/lease/grant",
             json_pack("{s:I, s:I, s:I}", "ID", id, "TTL", granted, "remaining_TTL", left), &answer);
         if (status == TN_CMD_DONE) {
@@ -296,9 +296,9 @@ static int ask_target(struct migration *migration, json_t *compare, json_t *oper
                       struct tn__json_bytes *value)
 {
     struct tn__call_answer answer;
-    int status = tn__tool_ask(migration->to.tool, "/v3/kv/txn",
-                              json_pack("{s:[o], s:[o]}", "compare", compare, "success", operation),
-                              &answer);
+    int status = tn__tool_change(
+        migration->to.tool, "/v3/kv/txn",
+        json_pack("{s:[o], s:[o]}", "compare", compare, "success", operation), &answer);
     if (status != TN_CMD_DONE) {
         return status;
     }
@@ -371,8 +371,8 @@ static int finish(struct migration *migration)
     struct tn__call_answer answer;
     int status = tn__migrate_extras(migration->from.tool, migration->to.tool);
     if (status == TN_CMD_DONE) {
-        status = tn__tool_ask(migration->to.tool, "/v3/kv/deleterange",
-                              tn__json_range(MARKER, strlen(MARKER), false), &answer);
+        status = tn__tool_change(migration->to.tool, "/v3/kv/deleterange",
+                                 tn__json_range(MARKER, strlen(MARKER), false), &answer);
     }
     if (status == TN_CMD_DONE) {
         json_decref(answer.json);
@@ -435,8 +435,8 @@ static int tell_apart(struct migration *migration, const char *cluster)
     if (status != TN_CMD_DONE || strcmp(cluster, other) != 0) {
         return status;
     }
-    status =
-        tn__tool_ask(migration->to.tool, "/v3/lease/grant", json_pack("{s:i}", "TTL", 60), &answer);
+    status = tn__tool_change(migration->to.tool, "/v3/lease/grant", json_pack("{s:i}", "TTL", 60),
+                             &answer);
     if (status != TN_CMD_DONE) {
         return status;
     }
@@ -445,8 +445,8 @@ static int tell_apart(struct migration *migration, const char *cluster)
     /* A read first, so that the server of the source has all that was done before. */
     status = look_at(&migration->from, other, &revision);
     status = status == TN_CMD_DONE ? find_lease(&migration->from, lease, &left, &granted) : status;
-    if (tn__tool_ask(migration->to.tool, "/v3/lease/revoke", json_pack("{s:I}", "ID", lease),
-                     &answer) == TN_CMD_DONE) {
+    if (tn__tool_change(migration->to.tool, "/v3/lease/revoke", json_pack("{s:I}", "ID", lease),
+                        &answer) == TN_CMD_DONE) {
         json_decref(answer.json);
     }
     return status != TN_CMD_DONE || left <= 0

@@ -327,16 +327,19 @@ void tn__holders_print_waiters(struct tn__table *table, const json_t *lock, cons
 {
     const json_t *waiters = json_object_get(lock, "waiters");
     size_t named = json_array_size(waiters);
+    const char *line_end = table == NULL ? "\n" : "";
     for (size_t i = 0; i < named; i++) {
         const json_t *waiter = json_array_get(waiters, i);
         const char *label = tn__json_text(waiter, "label", "");
         tn__table_append(table, "%s%s at %s through member %s", i == 0 ? first : between,
                          *label == '\0' ? "a client" : label, tn__json_text(waiter, "address", "?"),
                          tn__json_text(waiter, "member", "?"));
+        fputs(line_end, stdout);
     }
     long long unnamed = tn__json_number(lock, "waiting", 0) - (long long)named;
     if (unnamed > 0) {
         tn__table_append(table, "%s%lld %sclient%s", named == 0 ? first : between, unnamed,
                          named == 0 ? "" : "more ", unnamed == 1 ? "" : "s");
+        fputs(line_end, stdout);
     }
 }

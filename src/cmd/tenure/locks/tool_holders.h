@@ -48,7 +48,7 @@ void tn__holders_ask_owner(struct tn__tool *tool, const char *url, const json_t 
                            json_t *lock);
 
 /* Print the waiters of a lock: `first` before the first one, `between` before each other one. The
- * text is written with tn__table_append(). */
+ * text is written with tn__table_append(). Without a table, each waiter has a line. */
 void tn__holders_print_waiters(struct tn__table *table, const json_t *lock, const char *first,
                                const char *between);
 

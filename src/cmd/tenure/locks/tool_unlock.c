@@ -129,7 +129,6 @@ static int unlock_by_force(struct tn__tool *tool)
 int tn__tool_unlock(struct tn__tool *tool)
 {
     struct tn__call_answer answer;
-    int status = TN_CMD_FAILED;
     const char *id = tool->options.arguments[0];
     bool is_durable = tn__flag_switch(&tool->options, "durable");
     if (tn__flag_switch(&tool->options, "force")) {
@@ -145,8 +144,8 @@ int tn__tool_unlock(struct tn__tool *tool)
             "that another program holds, write: tenure unlock --force NAME",
             id);
     }
-    if (tn__tool_call(tool, "POST", "/v1/release", json_pack("{s:s}", "holding", id), "no_holding",
-                      &answer, &status) != TN_OK) {
+    int status = tn__tool_release(tool, json_pack("{s:s}", "holding", id), &answer);
+    if (status != TN_CMD_DONE) {
         return status;
     }
     return answer.status == 200 ? finish(tool, &answer, "unlocked")

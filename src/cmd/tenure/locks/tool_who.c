@@ -230,8 +230,7 @@ static void show_all_of_name(const json_t *locks, const json_t *durable)
             tn__cmd_print(stdout, "table %s: ", tn__json_text(lock, "table", "?"));
         }
         show_who(lock);
-        tn__holders_print_waiters(NULL, lock, "  waiting: ", "\n  waiting: ");
-        tn__cmd_print(stdout, "%s", tn__json_number(lock, "waiting", 0) > 0 ? "\n" : "");
+        tn__holders_print_waiters(NULL, lock, "  waiting: ", "  waiting: ");
     }
     if (is_free) {
         show_who(first);
