@@ -14,6 +14,7 @@
 #include "replica/apply/replica_replay.h"
 #include "replica/members/replica_seen.h"
 #include "replica/peers/replica_health.h"
+#include "replica/replica_view.h"
 #include "support/cluster_story.h"
 
 enum { A, B, C, D };
@@ -269,6 +270,40 @@ static void Z5_a_member_that_has_begun_to_stop_does_not_count(void **state)
     story_end(&story);
 }
 
+static bool is_served_without_b(void)
+{
+    struct tn__group_view view;
+    tn__replica_group_view(replica_of(B), 0, tn__world_roster(story.world, B),
+                           tn__world_local(story.world, B), &view);
+    assert_false(view.has_replayed);
+    return view.is_served_elsewhere;
+}
+
+static void a_member_that_loads_or_replays_knows_whether_the_others_serve(void **state)
+{
+    (void)state;
+    for (uint32_t is_closed = 0; is_closed < 2; is_closed++) {
+        make(3);
+        start(3);
+        write_values();
+        stop_b();
+        story_pass(&story, 3 * TN_SECOND);
+        story.world->processes[B].late_groups = is_closed;
+        start_b();
+        story_pass(&story, 800 * TN_MILLISECOND); /* within its restart wait */
+        assert_true(is_served_without_b());
+        tn__world_crash(story.world, A, TN_SIM_DISK_PROCESS_ONLY, 0);
+        tn__world_crash(story.world, C, TN_SIM_DISK_PROCESS_ONLY, 0);
+        story_pass(&story, STORY_STEP_NS);
+        assert_false(is_served_without_b());
+        tn__world_crash(story.world, B, TN_SIM_DISK_PROCESS_ONLY, 0);
+        story_start(&story, 3); /* the whole cluster starts */
+        story_pass(&story, 900 * TN_MILLISECOND);
+        assert_false(is_served_without_b());
+        story_end(&story);
+    }
+}
+
 /* ---- New members ----------------------------------------------------------------------------- */
 
 static bool is_voter(uint32_t process)
@@ -375,6 +410,7 @@ int main(void)
         cmocka_unit_test(the_founding_of_a_group_is_no_replay),
         cmocka_unit_test(Z5_an_older_program_gets_a_condition_that_it_knows),
         cmocka_unit_test(Z5_a_member_that_has_begun_to_stop_does_not_count),
+        cmocka_unit_test(a_member_that_loads_or_replays_knows_whether_the_others_serve),
         cmocka_unit_test(G3_a_new_member_is_ready_only_when_it_votes_in_each_log),
         cmocka_unit_test(G3_a_new_member_gets_no_vote_before_it_has_opened_its_groups),
         cmocka_unit_test(G3_a_group_that_most_voters_have_closed_blocks_no_vote),
