@@ -140,6 +140,21 @@ class Trial:
                        and "silent" not in repr(watch))
             watch.process.terminate()
 
+    def durable_waiter(self):
+        """With several endpoints, each of which leads to one member."""
+        proxies = [Proxy(host) for host in self.store.hosts[:2]]
+        lock = [TENURE, "lock", "--durable", "turn", "--endpoints"]
+        holder = cluster.start([*lock, self.host, "--", "sh", "-c", "echo held; exec sleep 300"],
+                               stdout=subprocess.PIPE)
+        assert holder.stdout.readline() == "held\n"
+        waiter = cluster.start([*lock, ",".join(proxy.endpoint for proxy in proxies), "--", "true"])
+        assert wait_for(lambda: any(proxy.streams for proxy in proxies))
+        for proxy in proxies:
+            proxy.swallow()
+        holder.terminate()
+        suite.check(f"a_durable_waiter_with_a_dead_stream_gets_its_turn: at {self.name}",
+                    wait_for(lambda: waiter.poll() == 0))
+
     def lost_quorum(self):
         first = self.tool("put", "/quorum/a", "1")
         watches = [Watch(client, self.host, "/quorum/", first) for client in ("c", "tool")]
@@ -182,6 +197,7 @@ def main():
         trial = Trial(name, program)
         trial.cut_after_created()
         trial.dead_streams()
+        trial.durable_waiter()
         trial.lost_quorum()
         trial.new_store()
         cluster.stop_all()

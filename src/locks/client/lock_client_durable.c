@@ -3,7 +3,7 @@
  *   status --> lease --> key --> read the queue --> holds
  *                                  ^        | waits
  *                          deleted |        v
- *                                  +----- watch <--> renew the lease, read the key
+ *                                  +----- watch <--> renew the lease, read the key and the blocker
  *
  * The client chooses the id of its lease, so each step can be repeated at any endpoint. A waiter
  * keeps its place when it moves, and its renewals are its probes (rule 3).
@@ -112,12 +112,8 @@ static void after_waiter_refresh(struct tn__lock_client *client, enum tn__lock_o
         return;
     }
     tn__lock_wait_reset(client);
-    if (client->options.endpoints->count == 1) {
-        /* Behind a load balancer the watch may be at another member, which is silent. */
-        tn__lock_call(client, TN_LOCK_OP_READ_BLOCKER, waiter_deadline(client), on_blocker_key);
-    } else {
-        await_deletion(client);
-    }
+    /* A proxy may keep a dead watch open, or a load balancer may have led it to a silent member. */
+    tn__lock_call(client, TN_LOCK_OP_READ_BLOCKER, waiter_deadline(client), on_blocker_key);
 }
 
 static void on_queue_event(struct tn__lock_client *client, const struct tn__lock_event *event)
