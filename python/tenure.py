@@ -3178,8 +3178,8 @@ class _DurableClaim(_ServerClaim):
         def when_idle() -> float:
             if now() >= self._renewal_time() and not unconfirmed:
                 self._renew_place()
-                # Behind a load balancer, the watch may be at another member, which has failed.
-                if len(self._client.servers) == 1 and not self._all_exist(list(keys)):
+                # A proxy may keep a dead watch open, or have led it to a member that has failed.
+                if not self._all_exist(list(keys)):
                     raise socket.timeout()
             if now() >= min(self._renewal_time(), self._wait_until):
                 raise socket.timeout()

@@ -21,6 +21,10 @@ from cluster import BUILD, TENURE, TENURED, wait_for  # noqa: E402
 from etcd_servers import Store  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="watch-faults-"))
+PYTHON_WAITER = """import sys, tenure
+with tenure.Client(sys.argv[1]).durable_lock("python", ttl=10, wait=300):
+    pass
+"""
 suite = tap.Suite()
 
 
@@ -140,19 +144,22 @@ class Trial:
                        and "silent" not in repr(watch))
             watch.process.terminate()
 
-    def durable_waiter(self):
+    def durable_waiter(self, client):
         """With several endpoints, each of which leads to one member."""
         proxies = [Proxy(host) for host in self.store.hosts[:2]]
-        lock = [TENURE, "lock", "--durable", "turn", "--endpoints"]
+        endpoints = ",".join(proxy.endpoint for proxy in proxies)
+        lock = [TENURE, "lock", "--durable", client, "--endpoints"]
         holder = cluster.start([*lock, self.host, "--", "sh", "-c", "echo held; exec sleep 300"],
                                stdout=subprocess.PIPE)
         assert holder.stdout.readline() == "held\n"
-        waiter = cluster.start([*lock, ",".join(proxy.endpoint for proxy in proxies), "--", "true"])
+        waiter = cluster.start([*lock, endpoints, "--", "true"] if client == "tool" else
+                               [sys.executable, "-B", "-c", PYTHON_WAITER, endpoints],
+                               cwd=cluster.SOURCE / "python")
         assert wait_for(lambda: any(proxy.streams for proxy in proxies))
         for proxy in proxies:
             proxy.swallow()
         holder.terminate()
-        suite.check(f"a_durable_waiter_with_a_dead_stream_gets_its_turn: at {self.name}",
+        suite.check(f"a_durable_waiter_with_a_dead_stream_gets_its_turn: {client} at {self.name}",
                     wait_for(lambda: waiter.poll() == 0))
 
     def lost_quorum(self):
@@ -197,7 +204,8 @@ def main():
         trial = Trial(name, program)
         trial.cut_after_created()
         trial.dead_streams()
-        trial.durable_waiter()
+        trial.durable_waiter("tool")
+        trial.durable_waiter("python")
         trial.lost_quorum()
         trial.new_store()
         cluster.stop_all()
