@@ -167,8 +167,8 @@ struct tn_watch_event {
  * the present keys, and then reports each later change. Otherwise it reports the changes from that
  * revision on. This function does not wait: tn_watch_next() returns the cluster's errors.
  *
- * Each change comes once and in order, also when members fail. On each new connection, and when no
- * change has come for the option `timeout`, the watch checks itself by a linearizable read. So
+ * Each change comes once and in order, also when members fail. On each new connection, and then at
+ * least once in each silent `timeout` (the option), a linearizable read checks the watch. So
  * within twice that time it leaves a frozen or isolated member, and a connection that fails to
  * bring the present state of a key. If a proxy keeps such a connection open, a new value in a range
  * of 1000 keys or more may take one more `timeout` for each 1000 keys, and a key that is already

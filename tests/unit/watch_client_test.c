@@ -48,6 +48,7 @@ static struct world {
     bool is_etcd;
     bool has_balancer;
     bool has_faults;
+    bool has_other_watches;
     uint64_t change_ticks; /* the mean time between changes of watched keys */
     uint64_t write_ticks;  /* and of other keys */
     tn_time notify_ns;
@@ -64,6 +65,8 @@ static struct world {
         int64_t applied;
     } members[MEMBERS];
     uint32_t endpoint;
+    struct tn__watch_read shared[MEMBERS]; /* by the other watches, for each endpoint */
+    uint32_t shared_epochs[MEMBERS];
 
     struct {
         enum path path;
@@ -215,6 +218,16 @@ static void judge_time(void)
     JUDGE(world.now - world.judge.calm_at <= BOUND);
 }
 
+static void read_for_other_watch(void)
+{
+    uint32_t endpoint = (uint32_t)below(MEMBERS);
+    uint32_t member = world.has_balancer ? (uint32_t)below(MEMBERS) : endpoint;
+    if (world.members[member].condition == WELL) {
+        world.shared[endpoint] = (struct tn__watch_read){world.now, world.store.revision};
+        world.shared_epochs[endpoint] = world.store.epoch;
+    }
+}
+
 static void tick(void)
 {
     world.now += TICK;
@@ -238,6 +251,9 @@ static void tick(void)
         if (condition == WELL || (condition == LAGGING && below(100) == 0)) {
             world.members[i].applied = world.store.revision;
         }
+    }
+    if (world.has_other_watches && below(10) == 0) {
+        read_for_other_watch();
     }
     judge_time();
 }
@@ -366,7 +382,7 @@ static struct tn__watch_event play_listen(tn_time deadline)
         }
         if (world.now >= deadline) {
             totals.parts += has_part;
-            return EVENT(SILENCE, .has_part = has_part);
+            return EVENT(SILENCE, .has_part = has_part, .shared = world.shared[world.endpoint]);
         }
     }
 }
@@ -442,6 +458,9 @@ static struct tn__watch_event play_step(struct tn__watch_event event)
     }
     struct tn__watch_action action = tn__watch_client_step(&world.watch, &event, world.now);
     judge_contact(&action);
+    is_other_store |= event.shared.revision > 0 && event.shared.revision >= world.judge.highest &&
+                      world.shared_epochs[world.endpoint] > world.judge.epoch &&
+                      action.deadline == event.shared.begun_at + TIMEOUT;
     JUDGE(is_behind == (action.kind == TN_WATCH_DO_RESET_BEHIND));
     JUDGE((event.kind == TN_WATCH_GOT_CHANGES) == (action.kind == TN_WATCH_DO_DELIVER));
     JUDGE(!event.has_part || action.kind != TN_WATCH_DO_CONNECT);
@@ -483,6 +502,7 @@ static void play_seed(uint64_t seed, bool has_faults)
     world = (struct world){.seed = seed, .random = seed, .has_faults = has_faults};
     world.is_etcd = below(2) == 0;
     world.has_balancer = below(2) == 0;
+    world.has_other_watches = below(2) == 0;
     world.change_ticks = 10U << below(7);
     world.write_ticks = 10U << 4 * below(3);
     world.notify_ns = below(3) == 0 ? TIMEOUT / 2 : 600 * TN_SECOND;
@@ -572,13 +592,37 @@ static void refused_reads_cause_no_flood_of_streams(void **state)
     assert_int_equal(action.not_before - world.now, TIMEOUT);
 }
 
+static void idle_watches_share_their_reads(void **state)
+{
+    (void)state;
+    struct tn__watch_client watches[10];
+    struct tn__watch_read shared = {0};
+    uint32_t reads = 0;
+    for (size_t i = 0; i < 10; i++) {
+        (void)open_at(10, 9);
+        watches[i] = world.watch;
+    }
+    for (tn_time now = TICK; now <= 70 * TIMEOUT; now += TICK) {
+        struct tn__watch_event silence = EVENT(SILENCE, .shared = shared);
+        for (size_t i = 0; i < 10; i++) {
+            tn_time own = now + i; /* the reads of one tick overlap */
+            if (tn__watch_client_step(&watches[i], &silence, own).kind == TN_WATCH_DO_READ) {
+                (void)tn__watch_client_step(&watches[i], &EVENT(OK, .revision = 9), own);
+                shared = (struct tn__watch_read){own, 9};
+                reads++;
+            }
+        }
+    }
+    assert_in_range(reads, 70, 100);
+}
+
 static void a_big_range_is_searched_less_often(void **state)
 {
     (void)state;
     const int64_t keys = 10 * TN_WATCH_SEARCH_KEYS;
     uint32_t searches = 0;
     struct tn__watch_action action = open_at(10, 9);
-    for (int64_t revision = 9; revision <= 9 + 30; revision++) {
+    for (int64_t revision = 9; revision <= 9 + 36; revision++) {
         world.now = action.deadline;
         assert_int_equal(take(EVENT(SILENCE)).kind, TN_WATCH_DO_READ);
         action = take(EVENT(OK, .revision = revision, .keys = keys));
@@ -602,6 +646,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(W1_a_stream_that_ends_after_created_has_made_no_progress),
         cmocka_unit_test(progress_moves_the_start_of_the_next_stream),
         cmocka_unit_test(refused_reads_cause_no_flood_of_streams),
+        cmocka_unit_test(idle_watches_share_their_reads),
         cmocka_unit_test(a_big_range_is_searched_less_often),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

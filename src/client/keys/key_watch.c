@@ -204,6 +204,31 @@ static struct tn__watch_event read_range(struct tn__key_watch *watch,
     return event;
 }
 
+/* Keep `read` for the client's other watches if it is the latest one, and return the latest. */
+static struct tn__watch_read share_read(struct tn__key_watch *watch, struct tn__watch_read read)
+{
+    if (watch->reads == NULL) {
+        return read;
+    }
+    struct tn__watch_read *latest = &watch->reads[watch->node - watch->caller->nodes];
+    pthread_mutex_lock(watch->reads_mutex);
+    read = read.begun_at > latest->begun_at ? read : *latest;
+    *latest = read;
+    pthread_mutex_unlock(watch->reads_mutex);
+    return read;
+}
+
+static struct tn__watch_event read_revision(struct tn__key_watch *watch,
+                                            const struct tn__watch_action *action)
+{
+    struct tn__watch_event event = read_range(watch, action);
+    if (event.kind == TN_WATCH_GOT_OK) {
+        (void)share_read(watch,
+                         (struct tn__watch_read){watch->client.check_begun_at, event.revision});
+    }
+    return event;
+}
+
 /* ---- The stream ------------------------------------------------------------------------------ */
 
 /* Wait for the next line, and keep the login fresh meanwhile. */
@@ -257,7 +282,8 @@ static struct tn__watch_event read_message(struct tn__key_watch *watch, tn_time 
     int error = read_line(watch, &line, tn__smaller(deadline, watch->end));
     if (error == TN_ERROR_TIMEOUT) {
         return (struct tn__watch_event){.kind = TN_WATCH_GOT_SILENCE,
-                                        .has_part = watch->node->line_bytes > part_bytes};
+                                        .has_part = watch->node->line_bytes > part_bytes,
+                                        .shared = share_read(watch, (struct tn__watch_read){0})};
     }
     *message = error == TN_OK ? json_loads(line, 0, NULL) : NULL;
     free(line);
@@ -283,6 +309,8 @@ static struct tn__watch_event perform(struct tn__key_watch *watch,
         return (struct tn__watch_event){.kind = open_stream(watch, action)};
     case TN_WATCH_DO_LISTEN:
         return read_message(watch, action->deadline, message);
+    case TN_WATCH_DO_READ:
+        return read_revision(watch, action);
     case TN_WATCH_DO_PROBE: /* etcd does not have this path */
         return (struct tn__watch_event){
             .kind = get_path(watch, "/serving?exclude=NOSPACE", action->deadline)

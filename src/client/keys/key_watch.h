@@ -8,6 +8,8 @@
 #ifndef TN_CLIENT_KEY_WATCH_H
 #define TN_CLIENT_KEY_WATCH_H
 
+#include <pthread.h>
+
 #include "client/calls/caller.h"
 #include "locks/watch/watch_client.h"
 
@@ -17,6 +19,9 @@ struct tn__key_watch {
     json_t *range; /* the key, or all that begin with it; borrowed */
     tn_time silence_ns;
     tn_time end;
+    /* For each endpoint, the latest read by any watch of the client; NULL: there is no other. */
+    struct tn__watch_read *reads;
+    pthread_mutex_t *reads_mutex;
 
     struct tn__watch_client client;
     struct tn__http *node; /* of the stream; NULL: there is none */

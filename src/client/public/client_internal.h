@@ -15,6 +15,7 @@
 
 #include "client/http/password_warning.h"
 #include "client/public/options.h"
+#include "locks/watch/watch_client.h"
 
 struct tn__channel {
     struct tn__caller caller;
@@ -38,6 +39,7 @@ struct tn_client {
     struct tn__channel *idle;
     uint32_t idle_count;
     char token[TN_HTTP_TOKEN_BYTES_MAX + 1];
+    struct tn__watch_read watch_reads[TN_CALL_ENDPOINTS_MAX]; /* see key_watch.h */
 };
 
 /* The caller's buffer for the reason of a failure; `text` may be NULL. */

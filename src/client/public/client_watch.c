@@ -209,6 +209,8 @@ static int start(struct tn_watch *watch, struct tn_client *client, int64_t revis
     }
     watch->stream.caller = &watch->channel->caller;
     watch->stream.silence_ns = client->options.timeout;
+    watch->stream.reads = client->watch_reads;
+    watch->stream.reads_mutex = &client->mutex;
     watch->stream.end = TN_TIME_NEVER;
     tn__key_watch_start(&watch->stream, revision, 0);
     tn__caller_set_wakes(watch->stream.caller, watch->stop, client->cancel);

@@ -95,7 +95,8 @@ static struct tn__watch_action request_for_check(struct tn__watch_client *watch,
 
 static struct tn__watch_action begin_watch_check(struct tn__watch_client *watch, tn_time now)
 {
-    watch->check_at = now + watch->silence_ns;
+    watch->check_at = now + watch->silence_ns - watch->silence_ns / 8;
+    watch->check_begun_at = now;
     watch->check_end = now + watch->timeout_ns;
     return request_for_check(watch, TN_WATCH_READING, TN_WATCH_DO_READ, 0);
 }
@@ -116,6 +117,8 @@ static struct tn__watch_action doubt_watch_stream(struct tn__watch_client *watch
         watch->overdue_at = tn__smaller(now + watch_grace_ns(watch), latest);
     }
     watch->lacks_changes = lacks_changes;
+    /* An early check would delay the replacement. */
+    watch->check_at = watch->check_begun_at + watch->silence_ns;
     return listen_to_watch(watch);
 }
 
@@ -123,6 +126,12 @@ static struct tn__watch_action pass_watch_check(struct tn__watch_client *watch)
 {
     mark_watch_current(watch);
     return listen_to_watch(watch);
+}
+
+/* Is the watch known to be current, if the store is at this revision? */
+static bool is_watch_current_at(const struct tn__watch_client *watch, int64_t revision)
+{
+    return revision >= watch->reported && (revision < watch->next || revision == watch->compared);
 }
 
 static void set_watched_keys(struct tn__watch_client *watch, int64_t keys)
@@ -142,6 +151,9 @@ static struct tn__watch_action compare_watched_keys(struct tn__watch_client *wat
     }
     if (watch->keys != watch->read_keys) {
         return doubt_watch_stream(watch, now, true);
+    }
+    if (watch->keys == 0) {
+        watch->compared = watch->read_revision;
     }
     return watch->keys > 0 && now >= watch->search_at
                ? request_for_check(watch, TN_WATCH_SEARCHING, TN_WATCH_DO_SEARCH,
@@ -164,7 +176,7 @@ static struct tn__watch_action on_watch_read(struct tn__watch_client *watch,
     if (event->revision == watch->next - 1) {
         set_watched_keys(watch, event->keys);
     }
-    if (event->revision < watch->next) {
+    if (is_watch_current_at(watch, event->revision)) {
         return pass_watch_check(watch);
     }
     if (event->member == watch->member) {
@@ -203,6 +215,7 @@ static struct tn__watch_action on_watch_search(struct tn__watch_client *watch,
     if (event->kind == TN_WATCH_GOT_OK && event->keys > 0) {
         return doubt_watch_stream(watch, now, true);
     }
+    watch->compared = event->kind == TN_WATCH_GOT_OK ? watch->read_revision : 0;
     watch->search_at = now + (tn_time)(watch->keys / TN_WATCH_SEARCH_KEYS) * watch->silence_ns;
     return event->kind == TN_WATCH_GOT_OK
                ? pass_watch_check(watch)
@@ -251,9 +264,23 @@ static struct tn__watch_action on_watch_silence(struct tn__watch_client *watch,
     if (watch->overdue_at != 0 && now >= watch->overdue_at) {
         watch->replacements++;
         watch->is_counted = watch->is_counted && !watch->lacks_changes;
-        return replace_watch_stream(watch, now, TN_WATCH_WARN_SILENT, watch->lacks_changes);
+        struct tn__watch_action action =
+            replace_watch_stream(watch, now, TN_WATCH_WARN_SILENT, watch->lacks_changes);
+        /* A mere doubt is no fault of the endpoint, whose other connections stay trusted. */
+        action.leaves_endpoint = watch->contact == TN_WATCH_OUT_OF_TOUCH;
+        return action;
     }
-    return now >= watch->check_at ? begin_watch_check(watch, now) : listen_to_watch(watch);
+    if (now < watch->check_at) {
+        return listen_to_watch(watch);
+    }
+    const struct tn__watch_read *shared = &event->shared;
+    if (shared->revision > 0 && shared->begun_at > watch->check_begun_at &&
+        now < shared->begun_at + watch->silence_ns &&
+        is_watch_current_at(watch, shared->revision)) {
+        watch->check_at = shared->begun_at + watch->silence_ns;
+        return pass_watch_check(watch);
+    }
+    return begin_watch_check(watch, now);
 }
 
 static struct tn__watch_action on_watch_message(struct tn__watch_client *watch,

@@ -16,7 +16,7 @@
  *
  *   any state  A read fails.                                           Connect anew.
  *   READING    The store's revision is below `reported`.               Reset.
- *              It is below `next`.                                     The watch is current.
+ *              It is below `next`, or is `compared`.                   The watch is current.
  *   PROBING    A load balancer has chosen another member of tenure.    The stream is in doubt.
  *   COUNTING   The range has more or fewer keys than were delivered.   The stream is in doubt.
  *   SEARCHING  A key of the range has changed at `next` or later.      The stream is in doubt.
@@ -25,6 +25,10 @@
  * A stream in doubt is *overdue* if it then stays silent for a short time, and is replaced. Behind
  * a load balancer the new stream requests a progress notification, which ends the doubt. Some
  * releases of etcd send that before older events, so at etcd only the keys are compared.
+ *
+ * The watches of one client share their reads. If another watch's read at this endpoint shows that
+ * the store has not changed, it counts as a check that began with that read. A watch that has read
+ * by itself does so again a little early, so that the others find a fresh read.
  *
  * Invariants:
  *   W1  `next` passes a revision only if a stream has delivered all changes up to it.
@@ -82,7 +86,7 @@ struct tn__watch_action {
     int64_t revision;
     tn_time deadline;
     tn_time not_before;     /* CONNECT */
-    bool leaves_endpoint;   /* CONNECT: begin with the next endpoint */
+    bool leaves_endpoint;   /* CONNECT: it has failed, so begin with the next one */
     bool requests_progress; /* CONNECT */
 };
 
@@ -95,7 +99,13 @@ enum tn__watch_event_kind {
     TN_WATCH_GOT_CHANGES,   /* `revision`, `last_change`, `keys` created minus keys deleted */
     TN_WATCH_GOT_PROGRESS,  /* all changes up to `revision` were sent */
     TN_WATCH_GOT_COMPACTED, /* `revision`: the oldest that is stored */
-    TN_WATCH_GOT_SILENCE,   /* the deadline has come: `has_part` */
+    TN_WATCH_GOT_SILENCE,   /* the deadline has come: `has_part`, `shared` */
+};
+
+/* A linearizable read that has succeeded. */
+struct tn__watch_read {
+    tn_time begun_at;
+    int64_t revision; /* 0: there is no such read */
 };
 
 struct tn__watch_event {
@@ -104,7 +114,8 @@ struct tn__watch_event {
     int64_t last_change;
     int64_t keys;
     uint64_t member;
-    bool has_part; /* more bytes of a long message have arrived during this wait */
+    bool has_part;                /* more bytes of a long message have arrived during this wait */
+    struct tn__watch_read shared; /* the client's latest one at the stream's endpoint */
 };
 
 enum tn__watch_state {
@@ -144,9 +155,11 @@ struct tn__watch_client {
     tn_time connect_end;  /* CONNECTING: no attempt begins after this time */
     uint64_t member;      /* of the stream */
     tn_time check_at;     /* the start of the next check */
+    int64_t compared;     /* the last revision at which the keys were as delivered */
     tn_time search_at;    /* no search begins before this time */
 
     /* The present or last check. */
+    tn_time check_begun_at;
     tn_time check_end;
     int64_t read_revision;
     int64_t read_keys;
