@@ -345,6 +345,7 @@ static void discard(struct tn_node *node)
         node->stopping = true; /* an opening that failed: the handles are still there */
         if (node->front.context != NULL) {
             node->front.on_stop(node->front.context);
+            (void)node->front.linger(node->front.context, TN_TIME_NEVER);
         }
         tn__node_close_handles(node);
         tn__loop_run(&node->loop);

@@ -34,7 +34,7 @@
 
 /* The callbacks by which the event loop drives the client API. If `context` is NULL, there is no
  * client API. Otherwise no callback may be NULL. While a starting node is not a cluster member yet
- * (node_start.h), only on_timer(), on_turn_end(), on_stop() and free() are called. */
+ * (node_start.h), only on_timer(), on_turn_end(), on_stop(), linger() and free() are called. */
 struct tn__node_front {
     void *context;
     /* Handle an event about any lease, such as this node acquiring or losing it. The lease state
@@ -91,8 +91,11 @@ struct tn__node_front {
     void (*on_finishing)(void *context);
     /* May the node stop? False while clients still wait for the results of their commands. */
     bool (*may_stop)(void *context);
-    /* The node stops: notify clients and close connections. The node then releases its leases. */
+    /* The node stops: move the clients' locks, and notify them. It then releases its leases. */
     void (*on_stop)(void *context);
+    /* After on_stop(): refuse new requests, and close the connections whose time is over. Returns
+     * when to call this again, or TN_TIME_NEVER if none is left. `now` TN_TIME_NEVER closes all. */
+    tn_time (*linger)(void *context, tn_time now);
     /* The event loop has ended, or never ran. Free everything, including `context`. */
     void (*free)(void *context);
 };

@@ -173,6 +173,7 @@ static void stop_clients(struct tn__startup_listener *startup)
     const struct tn__node_front *front = &startup->node->front;
     if (front->context != NULL) {
         front->on_stop(front->context);
+        (void)front->linger(front->context, TN_TIME_NEVER);
     }
     uv_close((uv_handle_t *)&startup->turn, NULL);
 }

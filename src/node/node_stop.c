@@ -186,6 +186,36 @@ void tn__node_close_handles(struct tn_node *node)
     pthread_mutex_unlock(&node->groups_mutex);
 }
 
+static void on_linger_due(uv_timer_t *timer)
+{
+    (void)timer;
+}
+
+static void on_linger(uv_prepare_t *prepare)
+{
+    struct tn_node *node = prepare->data;
+    tn_time now = tn__clock_now();
+    tn_time due = node->front.linger(node->front.context, now);
+    if (due == TN_TIME_NEVER) {
+        uv_close((uv_handle_t *)&node->stop.linger, NULL);
+        uv_close((uv_handle_t *)&node->stop.linger_timer, NULL);
+        return;
+    }
+    uv_update_time(&node->loop);
+    (void)uv_timer_start(&node->stop.linger_timer, on_linger_due,
+                         (due - now + TN_MILLISECOND - 1) / TN_MILLISECOND, 0);
+}
+
+/* None of libuv's calls here can fail. */
+static void begin_linger(struct tn_node *node)
+{
+    tn__node_turn_begin(node); /* this turn never ends, so that clients' input begins no other */
+    (void)uv_timer_init(&node->loop, &node->stop.linger_timer);
+    (void)uv_prepare_init(&node->loop, &node->stop.linger);
+    node->stop.linger.data = node;
+    (void)uv_prepare_start(&node->stop.linger, on_linger);
+}
+
 static void end_loop(struct tn_node *node)
 {
     tn__node_log(node, TN_LEVEL_INFO,
@@ -201,6 +231,9 @@ static void end_loop(struct tn_node *node)
     tn__node_calls_close(node);
     tn__node_groups_stop(node);
     tn__node_close_handles(node);
+    if (node->front.context != NULL) {
+        begin_linger(node);
+    }
 }
 
 bool tn__node_has_commands(void *context, uint32_t group)

@@ -1,6 +1,7 @@
 /* The orderly stop of a node, and of one group. replica/replica_stop.h decides about the groups.
  *
- *   running --tn_node_stop()--> finishing --nothing is left--> `stopping`: the loop ends
+ *   running --tn_node_stop()--> finishing --nothing is left--> `stopping`
+ *           --no client's connection lingers--> the loop ends
  *
  * A node that is finishing takes no new work from its program, and ends the program's waits. It
  * still votes, forwards and executes. It is done when all of these hold:
@@ -12,17 +13,22 @@
  *
  * Then the clients' locks move to another member, and all other names are released. A lease that a
  * client still relies on runs out by itself. Connections end when the other members have read their
- * output, or after TN_STOP_FLUSH_NS. */
+ * output, or after TN_STOP_FLUSH_NS. Meanwhile the connections that clients have just used linger
+ * (http/linger.h). The node has no turns any more, and only the front's linger() runs. */
 #ifndef TN_NODE_NODE_STOP_H
 #define TN_NODE_NODE_STOP_H
 
 #include <tenure/node.h>
+
+#include "net/stream.h"
 
 struct tn__group_closer;
 
 struct tn__node_stop {
     tn_time clients_until;            /* the end of the wait for clients; 0: the node is running */
     struct tn__group_closer *closers; /* the threads that wait in tn__node_stop_group() */
+    uv_prepare_t linger;              /* runs the front's linger() before each poll */
+    uv_timer_t linger_timer;          /* ends that poll */
 };
 
 /* Begin to finish, if tn_node_stop() was called. */

@@ -2,6 +2,7 @@
  *
  *   api_open.c      attaches this API to a node
  *   api_connections.c   connections: accepted, timed, ended
+ *   api_stop.c      the stop: last answers, and connections that linger
  *   api_turns.c     what clients send, taken at the pace that the loop can bear
  *   api_answer.c    answers, whole or as streams of lines
  *   api_exchange.c  requests over HTTP/2, each as a connection of its own
@@ -260,6 +261,7 @@ struct tn__connection {
     struct tn__member_change change; /* of the last request to change members */
     struct tn__api_names *names;     /* that it points to; NULL: there was none about a group */
     tn_time at;           /* READING: of the first byte of the request, or the end of the last */
+    tn_time used_at;      /* when it was accepted, or last had input or the end of an answer */
     tn_time line_at;      /* streams: of the last line */
     tn_time sent_at;      /* when the client was last seen to take bytes, or to have none to take */
     uint64_t sent;        /* tn__stream_sent() then */
@@ -326,6 +328,7 @@ struct tn__api {
     uint32_t sweep_slot;        /* the sweep goes on there */
     tn_time limit_logged_until; /* no further message about a limit of connections before */
     bool stopping;
+    tn_time stopped_at;                              /* valid if `stopping` */
     char successor_url[TN_CLIENT_URL_BYTES_MAX + 1]; /* C9: where its clients may go on */
     struct tn__lock_id secrets[16];                  /* random bits for the ids of locks */
     uint32_t secrets_count;                          /* the first so many are unused */

@@ -49,7 +49,7 @@ static void request_over(struct tn__connection *connection)
     if (connection->stream == NULL) {
         return;
     }
-    connection->at = tn__clock_now();
+    connection->used_at = connection->at = tn__clock_now();
     if (connection->request.keep_alive && !api->stopping) {
         tn__api_free_body(connection);
         tn__http_request_next(&connection->request);

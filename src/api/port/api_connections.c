@@ -235,7 +235,7 @@ static void enter(struct tn__connection *connection)
         api->free_slots_count > 0 ? api->free_slots[--api->free_slots_count] : api->slots_count++;
     tn_assert(connection->slot < api->slots_max); /* as many as places */
     connection->at = tn__clock_now();
-    connection->sent_at = connection->at;
+    connection->sent_at = connection->used_at = connection->at;
     tn__http_request_init(&connection->request);
     connection->request.large_paths = api->store != NULL ? TN_ETCD_PATHS : NULL;
     connection->request.large_bytes_max = /* in base64, and 128 KiB around it */

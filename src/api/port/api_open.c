@@ -11,6 +11,7 @@
 
 #include "api/port/api_open.h"
 #include "api/port/api_audit.h"
+#include "api/port/api_stop.h"
 #include "api/port/permissions.h"
 #include "api/v3/etcd_host.h"
 #include "api/v1/api_group_backup.h"
@@ -107,12 +108,7 @@ static uint16_t front_port(void *context)
 
 static void front_finishing(void *context)
 {
-    const struct tn__api *api = context;
-    for (uint32_t i = 0; i < api->slots_count; i++) {
-        if (api->connections[i] != NULL && api->connections[i]->state == TN_API_GRPC) {
-            tn__grpc_leave(api->connections[i]);
-        }
-    }
+    tn__api_finish(context);
 }
 
 /* A client whose command ends half-way would not know whether it was executed. */
@@ -135,48 +131,17 @@ static void front_lock(void *context, const struct tn__moved_lock *lock, tn_node
     tn__lock_service_take(&((struct tn__api *)context)->locks, lock, from, now);
 }
 
-static void stop_connection(struct tn__connection *connection)
-{
-    connection->request.keep_alive = false;
-    if (connection->state == TN_API_WAITING || connection->state == TN_API_AUTHORIZED) {
-        tn__api_fail(connection, TN_API_ERROR_STOPPING, NULL,
-                     "this node is stopping: ask another one");
-    } else if (connection->state == TN_API_ETCD) {
-        tn__etcd_stop(connection);
-        if (connection->calls != NULL) {
-            tn__etcd_go_on(connection); /* the last line of a stream */
-        }
-    } else if (connection->state == TN_API_GRPC) {
-        tn__grpc_stop(connection);
-    }
-    tn__api_close(connection);
-}
-
 static void front_stop(void *context)
 {
     struct tn__api *api = context;
-    tn__listener_close(api->listener);
-    tn__listener_close(api->metrics_listener);
-    api->listener = NULL;
-    api->metrics_listener = NULL;
-    /* A start may fail before there are peers. Then no client has a lock. */
-    if (api->clients != NULL && tn__node_peers_of(api->node) != NULL) {
-        tn_node_id successor = tn__node_successor(api->node, api->successor_url);
-        tn__lock_service_drain(&api->locks, successor, tn__span_of(api->successor_url),
-                               tn__clock_now());
-        tn__lock_service_stop(&api->locks, tn__clock_now());
-    }
-    /* The carriers are last, because they send the answers of others. */
-    for (uint32_t round = 0; round < 2; round++) {
-        for (uint32_t i = 0; i < api->slots_count; i++) {
-            if (api->connections[i] != NULL && (api->connections[i]->grpc == NULL || round == 1)) {
-                stop_connection(api->connections[i]);
-            }
-        }
-    }
-    api->stopping = true;
+    tn__api_stop(api);
     api->probes.announces = false;
     front_turn_end(api);
+}
+
+static tn_time front_linger(void *context, tn_time now)
+{
+    return tn__api_linger(context, now);
 }
 
 static void front_reopen(void *context)
@@ -424,6 +389,7 @@ static int open_api(struct tn_node *node, char *why, size_t why_size)
         .on_finishing = front_finishing,
         .may_stop = front_may_stop,
         .on_stop = front_stop,
+        .linger = front_linger,
         .free = front_free,
     };
     tn__node_set_front(node, &front);

@@ -7,6 +7,7 @@
 
 #include "api/port/api.h"
 #include "api/port/api_audit.h"
+#include "api/port/api_stop.h"
 #include "api/port/api_witness.h"
 #include "api/v3/etcd_host.h"
 #include "api/v3/etcd_json_load.h"
@@ -605,6 +606,10 @@ void tn__api_serve(struct tn__connection *connection, tn_time now)
 {
     struct tn__api_call call = {.connection = connection, .api = connection->api, .now = now};
     struct tn__http_request *request = &connection->request;
+    if (connection->api->stopping) {
+        tn__api_refuse_stopping(connection);
+        return;
+    }
     bool is_authorized = connection->state == TN_API_AUTHORIZED;
     if (is_authorized && !tn__api_take_members_read(&call)) {
         return;

@@ -26,6 +26,7 @@
 
 #include "api/port/api.h"
 #include "api/port/api_exchange.h"
+#include "api/port/api_stop.h"
 #include "api/v1/api_group_backup.h"
 #include "api/v3/etcd_grpc.h"
 #include "base/assert.h"
@@ -233,7 +234,10 @@ static bool begins_grpc(struct tn__connection *connection, const uint8_t *bytes,
         tn__stream_cut(connection->stream, TN_ERROR_NO_MEMORY, "no memory for a connection");
         return false;
     }
-    return true;
+    if (connection->api->stopping) {
+        tn__api_stop_http2(connection);
+    }
+    return connection->state == TN_API_GRPC;
 }
 
 size_t tn__api_on_bytes(void *owner, const uint8_t *bytes, size_t length)
@@ -241,6 +245,7 @@ size_t tn__api_on_bytes(void *owner, const uint8_t *bytes, size_t length)
     struct tn__connection *connection = owner;
     struct tn__api *api = connection->api;
     tn__node_turn_begin(api->node);
+    connection->used_at = tn__node_time_of(api->node);
     if (!is_read(connection) ||
         (connection->state == TN_API_GRPC && !tn__grpc_takes_more(connection))) {
         tn__stream_pause(connection->stream);
@@ -278,6 +283,7 @@ void tn__api_on_hello(void *owner)
 {
     struct tn__connection *connection = owner;
     tn__node_turn_begin(connection->api->node);
+    connection->used_at = tn__node_time_of(connection->api->node);
     if (take_turn(connection)) {
         tn__api_charge(connection->api, TN_API_COST_HELLO);
     }

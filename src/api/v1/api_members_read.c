@@ -61,6 +61,9 @@ void tn__api_refuse_unknown_member(struct tn__api_call *call, const char *name)
 const char *tn__api_cause_of_change(const struct tn_node *node,
                                     const struct tn__member_change *change)
 {
+    if (change->error == TN_ERROR_CLOSED && change->order.proposed_in == 0) {
+        return "stopping";
+    }
     if (change->error != TN_ERROR_NO_QUORUM || change->order.proposed_in != 0) {
         return NULL;
     }

@@ -509,6 +509,7 @@ static const struct {
     [TN_API_ERROR_TOO_LARGE] = {400, 3, TN_ETCD_ERROR_TOO_LARGE},
     [TN_API_ERROR_LIMIT] = {429, 8, TN_ETCD_ERROR_TOO_MANY_REQUESTS},
     [TN_API_ERROR_BUSY] = {503, 14, TN_ETCD_ERROR_NONE},
+    [TN_API_ERROR_STOPPING] = {503, 14, TN_ETCD_ERROR_NO_LEADER},
     [TN_API_ERROR_NOT_OFFERED] = {501, 12, TN_ETCD_ERROR_NONE},
 };
 
@@ -556,7 +557,7 @@ bool tn__etcd_answer_error(struct tn__connection *connection, enum tn__api_error
     const char *text = known == TN_ETCD_ERROR_NONE ? message : tn__etcd_error_text(known);
     json_t *body = json_pack("{s:s,s:s,s:i,s:s,s:s*}", "error", text, "message", text, "code",
                              (int)port_errors[error].code, "reason", message, "cause",
-                             error == TN_API_ERROR_BUSY ? "busy" : NULL);
+                             port_errors[error].status == 503 ? tn__api_errors[error].name : NULL);
     tn__api_answer(connection, port_errors[error].status, body);
     return true;
 }
