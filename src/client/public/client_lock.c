@@ -30,6 +30,10 @@ struct tn_lock {
     int timer;
     uint64_t token;
 
+    /* The lock's thread holds this except while it sleeps, and uses the keeper only as long as the
+     * lock is held. So a release need not wait for the end of that thread. */
+    pthread_mutex_t tending;
+
     pthread_mutex_t mutex; /* guards the next two, and the setting of the timer */
     tn_time held_until;
     tn_time deadline;
@@ -76,6 +80,7 @@ static void *renew(void *context)
     struct tn__keeper *keeper = &lock->keeper;
     bool has_warned = false;
     tn__thread_name("tn-lock");
+    pthread_mutex_lock(&lock->tending);
     while (tn_lock_held(lock, NULL, NULL)) {
         tn_time next = tn__keeper_tend(keeper, lock->timer);
         if (!publish(lock)) {
@@ -87,8 +92,12 @@ static void *renew(void *context)
             tn__caller_warn(keeper->caller, "the lock \"%s\" can't be renewed: %s", keeper->name,
                             keeper->why);
         }
-        tn__keeper_sleep(keeper, lock->timer, next);
+        int news = keeper->stream.socket; /* the timer has expired before a release closes it */
+        pthread_mutex_unlock(&lock->tending);
+        (void)tn__http_await(lock->timer, news, next);
+        pthread_mutex_lock(&lock->tending);
     }
+    pthread_mutex_unlock(&lock->tending);
     return NULL;
 }
 
@@ -147,6 +156,7 @@ static struct tn_lock *make_lock(struct tn_client *client, const char *name,
     }
     lock->channel = channel;
     lock->held_until = TN_TIME_NEVER;
+    pthread_mutex_init(&lock->tending, NULL);
     pthread_mutex_init(&lock->mutex, NULL);
     tn__keeper_init(&lock->keeper, &channel->caller, name, &options);
     lock->keeper.hooks = (struct tn__keeper_hooks){.is_cancelled = is_cancelled, .context = client};
@@ -163,6 +173,7 @@ static void free_lock(struct tn_lock *lock)
         (void)close(lock->timer);
     }
     pthread_mutex_destroy(&lock->mutex);
+    pthread_mutex_destroy(&lock->tending);
     free(lock);
 }
 
@@ -277,7 +288,8 @@ int tn_lock_close(struct tn_lock *lock, char *why, size_t why_size)
     bool was_held = tn__clock_now() < lock->held_until;
     set_held_until(lock, 0);
     pthread_mutex_unlock(&lock->mutex);
-    pthread_join(lock->thread, NULL);
+    pthread_mutex_lock(&lock->tending); /* the timer cuts a renewal short */
+    pthread_mutex_unlock(&lock->tending);
 
     struct tn__keeper *keeper = &lock->keeper;
     int error = TN_OK;
@@ -293,6 +305,7 @@ int tn_lock_close(struct tn_lock *lock, char *why, size_t why_size)
             "no member has confirmed the release of \"%s\": it may stay locked until it expires",
             keeper->name);
     }
+    pthread_join(lock->thread, NULL);
     free_lock(lock);
     return error;
 }
