@@ -220,7 +220,8 @@ target_link_libraries(tenure_sim_static PUBLIC tenure_static)
 add_library(tenure_sim_shared SHARED $<TARGET_OBJECTS:tn_harness>)
 set(tn_sim_symbols ${PROJECT_SOURCE_DIR}/packaging/libtenure-sim.map)
 target_link_libraries(tenure_sim_shared PUBLIC tenure_shared PRIVATE tenure_sim_static)
-target_link_options(tenure_sim_shared PRIVATE LINKER:--version-script=${tn_sim_symbols})
+target_link_options(tenure_sim_shared PRIVATE LINKER:--version-script=${tn_sim_symbols}
+    LINKER:-z,nodelete)
 set_target_properties(tenure_sim_shared PROPERTIES OUTPUT_NAME tenure-sim VERSION ${tn_version}
     SOVERSION 0 LINKER_LANGUAGE C LINK_DEPENDS ${tn_sim_symbols})
 set_target_properties(tenure_sim_static PROPERTIES OUTPUT_NAME tenure-sim LINKER_LANGUAGE C)

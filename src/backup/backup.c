@@ -8,9 +8,11 @@
 
 #include "base/bytes.h"
 #include "os/entropy.h"
+#include "net/openssl_guard.h"
 
 static bool begin_digest(struct tn__backup *backup, struct tn__kv *kv, uint64_t ceiling)
 {
+    TN_OPENSSL_GUARD();
     *backup = (struct tn__backup){.kv = kv, .ceiling = ceiling, .digest = EVP_MD_CTX_new()};
     if (backup->digest == NULL || EVP_DigestInit_ex(backup->digest, EVP_sha256(), NULL) != 1) {
         EVP_MD_CTX_free(backup->digest);
@@ -28,6 +30,7 @@ static void hash_once(void *digest, struct tn__span bytes, uint8_t result[TN_KV_
 
 bool tn__backup_begin(struct tn__backup *backup, struct tn__kv *kv, uint64_t ceiling)
 {
+    TN_OPENSSL_GUARD();
     const struct tn__kv_hasher hasher = {EVP_MD_CTX_new(), hash_once};
     *backup = (struct tn__backup){0};
     if (hasher.context != NULL && EVP_DigestInit_ex(hasher.context, EVP_sha256(), NULL) == 1 &&

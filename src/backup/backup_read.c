@@ -20,6 +20,7 @@
 #include "base/bytes.h"
 #include "base/feature_level.h"
 #include "os/file_posix.h"
+#include "net/openssl_guard.h"
 
 /* The bytes of a backup's header that hold fields. The rest of the header is zero. */
 #define HEAD_USED_BYTES 32U
@@ -30,6 +31,7 @@
 
 bool tn__backup_check_begin(struct tn__backup_check *check)
 {
+    TN_OPENSSL_GUARD();
     *check = (struct tn__backup_check){.digest = EVP_MD_CTX_new()};
     return check->digest != NULL && EVP_DigestInit_ex(check->digest, EVP_sha256(), NULL) == 1;
 }

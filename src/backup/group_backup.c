@@ -14,6 +14,7 @@
 #include "os/file_posix.h"
 #include "os/thread.h"
 #include "start/restored_group.h"
+#include "net/openssl_guard.h"
 
 /* ---- The format ------------------------------------------------------------------------------ */
 
@@ -117,9 +118,11 @@ static int write_end(struct writer *writer)
 static int write_backup(struct writer *writer, struct tn__text *why)
 {
     writer->buffer = malloc(TN_BACKUP_PIECE_LENGTH_BYTES + TN_BACKUP_PIECE_BYTES_MAX);
+    tn__openssl_enter();
     writer->digest = EVP_MD_CTX_new();
     bool has_memory = writer->buffer != NULL && writer->digest != NULL &&
                       EVP_DigestInit_ex(writer->digest, EVP_sha256(), NULL) == 1;
+    tn__openssl_leave();
     int error = has_memory ? write_heads(writer) : TN_ERROR_NO_MEMORY;
     error = error == TN_OK ? write_blocks(writer) : error;
     const char *(*explain)(int) = error == TN_OK ? tn__files_explain : tn_strerror;

@@ -17,6 +17,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "net/openssl_guard.h"
 
 /* ---- The file -------------------------------------------------------------------------------- */
 
@@ -121,6 +122,7 @@ void tn__cluster_key_forget(struct tn__cluster_key *key)
 static bool add_to_tag(const uint8_t *key, size_t count, uint64_t *tag)
 {
     static const uint8_t label[] = "tenure 1 tag";
+    TN_OPENSSL_GUARD();
     uint8_t code[EVP_MAX_MD_SIZE];
     if (HMAC(EVP_sha256(), key, (int)count, label, sizeof(label), code, NULL) == NULL) {
         return false;
@@ -142,6 +144,7 @@ bool tn__cluster_key_tag(const struct tn__cluster_key *key, const struct tn__der
 
 bool tn__cluster_key_nonce(uint8_t nonce[TN_PROOF_NONCE_BYTES])
 {
+    TN_OPENSSL_GUARD();
     return RAND_bytes(nonce, TN_PROOF_NONCE_BYTES) == 1;
 }
 
@@ -151,6 +154,7 @@ bool tn__cluster_key_code(const struct tn__cluster_key *key, enum tn__key_side s
                           uint8_t code[TN_PROOF_CODE_BYTES])
 {
     static const char labels[2][16] = {"tenure 1 accept", "tenure 1 dial"};
+    TN_OPENSSL_GUARD();
     tn_assert(key->length >= TN_CLUSTER_KEY_BYTES_MIN && key->length <= TN_CLUSTER_KEY_BYTES_MAX);
     uint8_t text[sizeof(labels[0]) + 2 * TN_PROOF_NONCE_BYTES];
     memcpy(text, labels[side], sizeof(labels[0]));
@@ -177,6 +181,7 @@ bool tn__cluster_key_report(const struct tn__cluster_key *key,
                             uint64_t restart_word, uint8_t code[TN_REPORT_CODE_BYTES])
 {
     static const char label[16] = "tenure 1 report";
+    TN_OPENSSL_GUARD();
     uint8_t text[sizeof(label) + 12 + TN_CLUSTER_KEY_BYTES_MAX];
     memcpy(text, label, sizeof(label));
     tn__put_u32(text + sizeof(label), step);

@@ -58,19 +58,14 @@ static void prepare(void)
     pthread_rwlock_unlock(&guard);
 }
 
-void tn__openssl_prepare(void)
-{
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    pthread_once(&once, prepare);
-}
-
 void tn__openssl_enter(void)
 {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
     if (depth++ > 0) {
         return;
     }
     int kept = errno;
-    tn__openssl_prepare();
+    pthread_once(&once, prepare);
     if (has_thread_end) {
         (void)pthread_setspecific(thread_end, &thread_end); /* else OpenSSL's destructor does it */
     }

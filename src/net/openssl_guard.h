@@ -11,12 +11,21 @@
 #ifndef TN_NET_OPENSSL_GUARD_H
 #define TN_NET_OPENSSL_GUARD_H
 
-/* Call this before the first use of OpenSSL. Any thread may call it, and any number of times. */
-void tn__openssl_prepare(void);
-
 /* Any number of threads may be between these two, and the pairs may be nested. They keep errno.
- * The first one includes tn__openssl_prepare(). */
+ * The first call initializes OpenSSL. A function that only reads or updates an object of its own,
+ * such as a certificate or a digest, takes no global lock, and needs no guard. */
 void tn__openssl_enter(void);
 void tn__openssl_leave(void);
+
+static inline void tn__openssl_leave_block(const int *unused)
+{
+    (void)unused;
+    tn__openssl_leave();
+}
+
+/* Enter here, and leave at the end of the block. */
+#define TN_OPENSSL_GUARD()                                                                         \
+    __attribute__((cleanup(tn__openssl_leave_block), unused)) const int openssl_guard =            \
+        (tn__openssl_enter(), 0)
 
 #endif

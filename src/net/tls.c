@@ -14,6 +14,7 @@
 #include "base/assert.h"
 #include "net/tls_dates.h"
 #include "net/tls_trust.h"
+#include "net/openssl_guard.h"
 
 #define RECORD_BYTES 16384U    /* of plain text */
 #define RECORD_EXTRA_BYTES 32U /* header and tag, with the usual ciphers */
@@ -28,6 +29,7 @@ static bool prepare_dial(struct tn__tls *tls, const char *host)
 struct tn__tls *tn__tls_open(struct tn__tls_context *context, const char *host,
                              struct tn__buffer *output)
 {
+    TN_OPENSSL_GUARD();
     tn_assert(context != NULL);
     struct tn__tls *tls = calloc(1, sizeof(*tls));
     if (tls == NULL) {
@@ -53,6 +55,7 @@ struct tn__tls *tn__tls_open(struct tn__tls_context *context, const char *host,
 
 void tn__tls_close(struct tn__tls *tls)
 {
+    TN_OPENSSL_GUARD();
     if (tls != NULL) {
         SSL_free(tls->ssl);
         tn__tls_wire_free(&tls->wire);
@@ -110,6 +113,7 @@ bool tn__tls_failed_by_date(const struct tn__tls *tls)
 
 int tn__tls_greet(struct tn__tls *tls, char *why, size_t why_size)
 {
+    TN_OPENSSL_GUARD();
     if (tn__tls_ready(tls)) {
         return 0;
     }
@@ -152,6 +156,7 @@ static bool was_revoked(struct tn__tls *tls)
 
 int tn__tls_read(struct tn__tls *tls, uint8_t *bytes, size_t size, char *why, size_t why_size)
 {
+    TN_OPENSSL_GUARD();
     tn_assert(size > 0 && size <= INT_MAX);
     if (was_revoked(tls)) {
         return refuse_session(tls, why, why_size);
@@ -177,6 +182,7 @@ int tn__tls_read(struct tn__tls *tls, uint8_t *bytes, size_t size, char *why, si
 int tn__tls_write(struct tn__tls *tls, const uint8_t *bytes, size_t length, char *why,
                   size_t why_size)
 {
+    TN_OPENSSL_GUARD();
     tn_assert(tn__tls_ready(tls));
     if (was_revoked(tls)) { /* a watcher only receives, so no read would notice it */
         return refuse_session(tls, why, why_size);

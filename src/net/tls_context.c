@@ -15,6 +15,7 @@
 #include "base/text.h"
 #include "net/tls_dates.h"
 #include "net/tls_trust.h"
+#include "net/openssl_guard.h"
 
 #define SUITE_BYTES 64
 
@@ -229,6 +230,7 @@ static int on_protocols(SSL *ssl, const unsigned char **chosen, unsigned char *c
 int tn__tls_context_open(struct tn__tls_context **context, const struct tn__tls_files *files,
                          char *why, size_t why_size)
 {
+    TN_OPENSSL_GUARD();
     *context = NULL;
     bool derives = files->derived.stage != TN_DERIVED_TLS_OFF;
     bool has_files = files->certificate_file != NULL && files->key_file != NULL;
@@ -356,6 +358,7 @@ bool tn__tls_context_remark(const struct tn__tls_context *context,
 
 void tn__tls_context_close(struct tn__tls_context *context)
 {
+    TN_OPENSSL_GUARD();
     if (context != NULL) {
         SSL_CTX_free(context->ssl);
         sk_X509_CRL_pop_free(context->lists, X509_CRL_free);

@@ -18,6 +18,7 @@
 #include <tenure/error.h>
 
 #include "net/certificate.h"
+#include "net/openssl_guard.h"
 
 /* The certificate is backdated by this much, for a client whose clock is behind. */
 #define EARLY_S 3600L
@@ -63,6 +64,7 @@ static int write_file(const char *path, const EVP_PKEY *key, const X509 *certifi
 int tn__tls_sign_own(const struct tn__tls_files *files, const char *addresses, uint32_t years,
                      char *why, size_t why_size)
 {
+    TN_OPENSSL_GUARD();
     ERR_clear_error();
     EVP_PKEY *key = EVP_EC_gen("P-256");
     X509 *certificate = tn__certificate_new(key);

@@ -14,6 +14,7 @@
 #include <tenure/limits.h>
 
 #include "net/address.h"
+#include "net/openssl_guard.h"
 #include "net/tls_internal.h"
 
 /* ---- Hosts ----------------------------------------------------------------------------------- */
@@ -300,6 +301,7 @@ static bool add_own_chain(STACK_OF(X509) * links, SSL_CTX *context)
 
 bool tn__tls_contexts_share_ca(const struct tn__tls_context *a, const struct tn__tls_context *b)
 {
+    TN_OPENSSL_GUARD();
     ERR_set_mark(); /* keys of different types compare with an error */
     STACK_OF(X509) *of_a = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(a->ssl));
     STACK_OF(X509) *of_b = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(b->ssl));

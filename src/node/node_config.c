@@ -15,6 +15,7 @@
 
 #include "base/assert.h"
 #include "lease/lease_options.h"
+#include "net/openssl_guard.h"
 
 #define APPLIERS_MAX 64U
 #define LOG_SEGMENT_BYTES_MIN (1ULL << 20)
@@ -80,6 +81,7 @@ static bool name_valid(const char *name, size_t bytes_max)
 
 bool tn__node_config_digest(const char *cluster, uint8_t cluster_id[16])
 {
+    TN_OPENSSL_GUARD();
     uint8_t digest[EVP_MAX_MD_SIZE];
     if (EVP_Digest(cluster, strlen(cluster), digest, NULL, EVP_sha256(), NULL) != 1) {
         return false;

@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/numbers.h"
+#include "net/openssl_guard.h"
 
 #define BUCKETS_COUNT TN__CLIENTS_DEFAULT
 
@@ -129,6 +130,7 @@ bool tn__long_names_resolve(struct tn__api *api, const char *name, size_t length
     if (tn__lock_name_parse(name, length, lease)) {
         return true;
     }
+    TN_OPENSSL_GUARD();
     uint8_t digest[TN_LOCK_DIGEST_BYTES];
     if (SHA256((const uint8_t *)name, length, digest) == NULL) {
         return false;

@@ -14,6 +14,7 @@
 #include "kv/kv.h"
 #include "os/entropy.h"
 #include "service/service.h"
+#include "net/openssl_guard.h"
 
 #define MAC_BYTES 32U
 
@@ -48,6 +49,7 @@ void tn__password_cache_free(struct tn__password_cache *cache)
 static bool compute_mac(const struct tn__password_cache *cache, const char *hash,
                         const char *password, uint8_t mac[MAC_BYTES])
 {
+    TN_OPENSSL_GUARD();
     struct {
         char hash[TN_KV_HASH_BYTES_MAX + 1];
         char password[TN_PASSWORD_BYTES_MAX + 1];

@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "net/openssl_guard.h"
 
 #define HEAD_BYTES 16U /* end and since */
 #define BYTES_MAX (TN_ETCD_CODE_BYTES + HEAD_BYTES + TN_KV_USER_BYTES_MAX)
@@ -17,6 +18,7 @@
 static bool make_code(const struct tn__etcd_token *token, const uint8_t secret[TN_KV_SECRET_BYTES],
                       uint8_t code[TN_ETCD_CODE_BYTES])
 {
+    TN_OPENSSL_GUARD();
     uint8_t signed_bytes[HEAD_BYTES + TN_KV_USER_BYTES_MAX];
     unsigned length = 0;
     tn__put_u64(signed_bytes, token->end);
