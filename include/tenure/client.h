@@ -12,13 +12,27 @@
  * Time limits. A call tries all endpoints, again and again, for `timeout_ns`. TN_TIME_NEVER means
  * no limit. With 0 it tries each endpoint once, within the time of the option `timeout`.
  *
+ * Connections. Calls, locks and watches share the client's connections. A name lookup or a TLS
+ * handshake that outlasts its call serves the next one, and later calls avoid an endpoint or an
+ * address that has failed. A name keeps its last addresses while no name server answers. At most
+ * 128 idle connections are kept. The next use of the client closes those that were idle for 30 s.
+ *
  * Threads. Any number of threads may use a client and its locks at once. Only one thread at a time
  * may use a watch. No other call may use an object during or after its close. Each lock and each
  * watch has a thread, which blocks signals. Do not use pthread_cancel() on a thread in a call.
  *
  * Child processes. A child of fork() may open its own client. With its parent's objects, calls
  * return TN_ERROR_CLOSED, no lock is held, and a close or a cancel does nothing. All descriptors
- * are closed by exec().
+ * are closed by exec(). fork() waits for threads that the library has in OpenSSL, but never for
+ * the network.
+ *
+ * The end of the process. The library works until the process is gone, also in handlers of
+ * atexit(). A program may call exit() with open objects, and dlclose() does not unload the library.
+ *
+ * OpenSSL. The library turns off OpenSSL's cleanup at exit(), which only the first use of OpenSSL
+ * in a process can do. So a program that uses OpenSSL itself, or through another library, begins
+ * with OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL), and never calls OPENSSL_cleanup(). If a
+ * child is to use TLS, none of the program's own calls of OpenSSL may run during the fork().
  *
  * The library prints nothing, reads no terminal, installs no signal handler, and raises no
  * SIGPIPE. */
@@ -46,7 +60,8 @@ struct tn_watch;
  * TENURE_PASSWORD_FILE.
  *   endpoints          client ports of the members, with commas; at most 16 [127.0.0.1:2379]
  *   timeout            for one try of all endpoints, which share this time [5s]
- *   ca, cert, key      PEM files, which turn TLS on. Each new connection reads them again
+ *   ca, cert, key      PEM files, which turn TLS on. Changed files are used for new connections.
+ *                      While they can't be loaded, the client warns once and keeps the former ones
  *   cluster-key-file   be root, by a certificate from this key
  *                      [on a member, without ca and cert: /etc/tenure/cluster.key]
  *   user               NAME:PASSWORD, or NAME with password-file

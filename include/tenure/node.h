@@ -30,6 +30,9 @@
  * to close them. It keeps neither the lock of the data directory nor the node's ports, so the
  * member can start again while the child runs.
  *
+ * The end of the process. Nodes work until the process is gone, and a program may call exit() with
+ * open ones. For that, a program that uses OpenSSL itself must follow the rule in client.h.
+ *
  * Memory. Functions copy the options, texts and names that they get. The pointers that a callback
  * gets are valid until it returns. tn_node_close() frees a node, and tn_node_lease_close() frees a
  * lease. Make sure that no other thread uses the object then.

@@ -183,7 +183,7 @@ static bool read_login(const struct setting *user, const struct setting *file, c
     return true;
 }
 
-/* Later connections read the files again, and a daemon changes its directory meanwhile. */
+/* The files are read again after a change, and a daemon changes its directory meanwhile. */
 static bool copy_paths(struct tn__client_options *options)
 {
     struct tn__http_tls *tls = &options->tls;
