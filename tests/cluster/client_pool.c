@@ -185,7 +185,8 @@ static int count_sockets(int keeps_alive)
 
 static int skip(int seconds)
 {
-    return skipped_seconds += seconds;
+    skipped_seconds += seconds;
+    return 0;
 }
 
 static int count(int of_warnings)

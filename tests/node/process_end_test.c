@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include <pthread.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -47,6 +48,7 @@ static int status_of(int (*run)(void))
     (void)fflush(NULL);
     pid_t child = fork();
     if (child == 0) {
+        (void)signal(SIGSEGV, SIG_DFL); /* cmocka would go on in the child */
         exit(run());
     }
     return child > 0 && waitpid(child, &status, 0) == child && WIFEXITED(status)
@@ -74,7 +76,7 @@ static void nodes_work_during_exit(void **state)
     int status = status_of(exit_with_open_node);
     char command[128];
     (void)snprintf(command, sizeof(command), "rm -r %s", directory);
-    assert_int_equal(system(command), 0);
+    assert_int_equal(system(command), 0); /* NOLINT(cert-env33-c): its own folder */
     assert_int_equal(status, STATUS_OF_EXIT);
 }
 

@@ -77,7 +77,7 @@ int tn__http_rest(struct tn__http *http, tn_time deadline, struct tn__http_answe
     if (bytes == NULL) {
         status = tn__http_fail(http, TN_ERROR_NO_MEMORY, "out of memory");
     }
-    if (status != TN_OK) {
+    if (bytes == NULL || status != TN_OK) {
         free(bytes);
         tn__http_abandon(http, status);
         return status;

@@ -408,8 +408,11 @@ int tn__pool_borrow(struct tn__http *http, tn_time deadline, struct tn__connecti
     }
     borrower.begun_at = tn__pool_lock(pool);
     borrower.endpoint = tn__pool_find(pool, http);
-    int error = borrower.endpoint != NULL ? wait_for_connection(&borrower, borrower.begun_at)
-                                          : fail_for_shortage(http);
+    if (borrower.endpoint == NULL) {
+        tn__pool_unlock(pool);
+        return tn__http_fail(http, TN_ERROR_NO_MEMORY, "out of memory");
+    }
+    int error = wait_for_connection(&borrower, borrower.begun_at);
     if (error == TN_ERROR_TIMEOUT && borrower.endpoint->choice.count == 0) {
         (void)tn__http_fail(http, error, "no name server answers for the host %s",
                             http->address.host);
