@@ -9,6 +9,7 @@ import pathlib
 import sys
 import tempfile
 import threading
+import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "house"))
 import cluster  # noqa: E402
@@ -34,7 +35,8 @@ def call(path, body, method="POST", headers=()):
 
 
 class Gateway(http.server.BaseHTTPRequestHandler):
-    """Passes each request on. The first answer for a path in `pages` is replaced by that page."""
+    """Passes each request on. The first answer for a path in `pages` is replaced by that page.
+    The first answer of all comes after pages["delay"] seconds."""
     pages = {}
     requests = []  # the path and the token of each
 
@@ -46,6 +48,7 @@ class Gateway(http.server.BaseHTTPRequestHandler):
         token = self.headers.get("Authorization")
         self.requests.append((self.path, token))
         answer = call(self.path, body, self.command, {"Authorization": token} if token else {})
+        time.sleep(self.pages.pop("delay", 0))
         status, page = self.pages.pop(self.path, answer)
         self.send_response(status)
         self.end_headers()
@@ -103,6 +106,10 @@ def gateway():
     suite.check("an_error_without_a_cause_leaves_doubt", DOUBT in said, said)
     status, said = tool(*"lock --detach --wait 20s gate".split(), pages={"/v1/acquire": PAGES[0]})
     suite.check("a_wait_for_a_lock_goes_on", status == 0 and sent("/v1/acquire") > 1, said)
+    said = tool(*"put a 1 --timeout 3s".split(), endpoints=f"127.0.0.1:{PORT}",
+                pages={"delay": 2.75})[1]
+    suite.check("a_write_is_not_sent_with_almost_no_time_left",
+                sent("/v3/kv/put") == 0 and "in time" in said and DOUBT not in said, said)
     said = tool("get", "a", endpoints=f"127.0.0.1:{PORT}", pages={"/v3/kv/range": (403, "<html>")})
     suite.check("a_message_names_the_status", "status 403 Forbidden" in said[1], said)
 

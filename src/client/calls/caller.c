@@ -195,6 +195,7 @@ static enum rank rank_of(enum tn__answer_verdict verdict, const json_t *answer)
 struct sending {
     const struct tn__call_request *request;
     tn_time end;
+    tn_time send_by; /* a write that is sent later would most likely end with an unknown outcome */
     struct tn__call_answer *answer; /* the best one so far */
     enum rank rank;
     const struct tn__http *from;
@@ -225,7 +226,7 @@ static void keep_best(struct sending *sending, const struct tn__http *node,
     sending->from = node;
 }
 
-/* False: the endpoint does not answer, or is stopping, so the request is not sent to it. */
+/* False: the endpoint does not answer in time, or is stopping, so the request is not sent to it. */
 static bool prepare_once(struct sending *sending, struct tn__http *node, tn_time deadline)
 {
     struct tn__call_answer version;
@@ -233,6 +234,10 @@ static bool prepare_once(struct sending *sending, struct tn__http *node, tn_time
     if (result == TN_OK && strcmp(tn__json_text(version.json, "error", ""), "stopping") == 0) {
         result = TN_ERROR_REFUSED;
         (void)snprintf(node->why, sizeof(node->why), "%s is stopping", node->endpoint);
+    }
+    if (result == TN_OK && sending->request->each_ns == 0 && tn__clock_now() > sending->send_by) {
+        result = TN_ERROR_TIMEOUT;
+        (void)snprintf(node->why, sizeof(node->why), "%s did not answer in time", node->endpoint);
     }
     json_decref(version.json);
     if (result != TN_OK) {
@@ -291,6 +296,7 @@ bool tn__caller_send(struct tn__caller *caller, const struct tn__call_request *r
         .answer = answer,
         .failure = failure,
     };
+    sending.send_by = sending.end - (sending.end - tn__smaller(sending.end, tn__clock_now())) / 10;
     (void)tn__caller_round(caller, &(struct tn__call_round){.attempt = attempt_request,
                                                             .context = &sending,
                                                             .is_repeatable = !request->is_once,
