@@ -201,8 +201,9 @@ static bool has_room(const struct tn__wal *wal, uint64_t bytes)
     return fits(wal, bytes + (has_next ? 0 : reserve_of(wal, wal->current.bytes)));
 }
 
-/* Go on to the next segment. TN_ERROR_DISK_FULL: nothing has been changed. */
-static int enter_next(struct tn__wal *wal, uint64_t bytes)
+/* Go on to the next segment, of `usual` bytes or what a batch of `bytes` needs. TN_ERROR_DISK_FULL:
+ * nothing has been changed. */
+static int enter_next(struct tn__wal *wal, uint64_t bytes, uint64_t usual)
 {
     int error = tn__wal_restate(wal);
     if (error != TN_OK) {
@@ -212,7 +213,6 @@ static int enter_next(struct tn__wal *wal, uint64_t bytes)
     uint64_t need = block + tn__wal_batch_padded(wal->own) + bytes + block;
     need += reserve_of(wal, need);
     bool done = false;
-    uint64_t usual = next_bytes(wal);
     error = tn__wal_next_make(wal, need > usual ? need : usual, UINT64_MAX, &done);
     if (error != TN_OK) {
         return error == TN_ERROR_DISK_FULL ? error : fail_log(wal, error);
@@ -271,6 +271,16 @@ static void restate_one(struct tn__wal *wal, struct tn__wal_batch *batch)
     tn_assert(tn__wal_batch_padded(batch) == padded);
 }
 
+/* W4: the current segment can be freed only when there is a next one, and all older ones together
+ * may be shorter than that. So a full disk gets a short segment, as a start does, if the log needs
+ * at most this part of the current one. Otherwise a checkpoint has more use for the space. */
+#define SPENT_PART 8U
+
+static bool is_segment_spent(const struct tn__wal *wal)
+{
+    return __atomic_load_n(&wal->live, __ATOMIC_RELAXED) <= wal->current.bytes / SPENT_PART;
+}
+
 /* Have room in the current segment for a batch, or go on to the next. TN_ERROR_DISK_FULL: it may be
  * tried again. */
 static int make_room_for_batch(struct tn__wal *wal, uint64_t bytes)
@@ -278,10 +288,13 @@ static int make_room_for_batch(struct tn__wal *wal, uint64_t bytes)
     if (has_room(wal, bytes)) {
         return TN_OK;
     }
-    int error = enter_next(wal, bytes);
+    int error = enter_next(wal, bytes, next_bytes(wal));
     if (error == TN_ERROR_DISK_FULL) {
         error = make_space(wal);
-        error = error == TN_OK ? enter_next(wal, bytes) : error;
+        error = error == TN_OK ? enter_next(wal, bytes, next_bytes(wal)) : error;
+    }
+    if (error == TN_ERROR_DISK_FULL && is_segment_spent(wal)) {
+        error = enter_next(wal, bytes, tn__wal_first_bytes(wal));
     }
     return error;
 }
@@ -573,6 +586,7 @@ static void publish_needed(struct tn__wal *wal)
 {
     uint64_t needed = tn__wal_index_needed(&wal->index);
     tn__wal_index_trim(&wal->index, needed);
+    __atomic_store_n(&wal->live, wal->index.live, __ATOMIC_RELAXED);
     __atomic_store_n(&wal->needed, needed, __ATOMIC_RELEASE);
 }
 

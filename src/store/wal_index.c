@@ -103,9 +103,9 @@ uint64_t tn__wal_index_needed(const struct tn__wal_index *index)
 /* It is always worth moving less than this part of a segment. */
 #define CHEAP_MOVE_PART 32U
 
-bool tn__wal_index_wastes(const struct tn__wal_index *index, bool is_full)
+bool tn__wal_index_wastes(const struct tn__wal_index *index, bool saves_space)
 {
-    if (index->segments_count < (is_full ? 2 : SEGMENTS_FEW)) {
+    if (index->segments_count < (saves_space ? 2 : SEGMENTS_FEW)) {
         return false;
     }
     const struct tn__wal_segment_runs *last = &index->segments[index->segments_count - 1];
@@ -391,9 +391,26 @@ static int pass_slots(struct tn__wal_index *index, uint32_t group, uint64_t slot
     return error;
 }
 
+/* So many bytes before a record count for it: enough for an empty record of each group. */
+#define STRETCH_BYTES_MAX (128U << 10)
+
+static void count_long_stretch(struct tn__wal_index *index, struct tn__wal_place place)
+{
+    struct tn__wal_segment_runs *segment =
+        segment_of(index, &(struct tn__wal_run){.segment = place.segment});
+    if (place.offset > segment->put + STRETCH_BYTES_MAX) {
+        index->put += place.offset - segment->put;
+        segment->put = place.offset;
+    }
+}
+
 int tn__wal_index_record(struct tn__wal_index *index, const struct tn__wal_record *record,
                          struct tn__wal_place place)
 {
+    if (tn__wal_index_segment(index, place.segment) != TN_OK) {
+        return TN_ERROR_NO_MEMORY;
+    }
+    count_long_stretch(index, place);
     if (record->kind == TN_LOG_RECORD_LEARN && record->count == 0) {
         return pass_slots(index, record->group, record->slot_first, place.segment);
     }

@@ -7,6 +7,7 @@
  *
  * The *space* of a record with entries is the distance from the end of the previous such record in
  * its segment to its own end. So padding, seals and records without entries count for some group.
+ * A long stretch without entries, as a resting witness writes, counts for none, and is waste.
  *
  * Invariants: the runs of a group are sorted, not empty and do not overlap; a segment's count is
  * the number of runs that point into it. */
@@ -41,7 +42,7 @@ struct tn__wal_runs {
 struct tn__wal_segment_runs {
     uint64_t number;
     uint64_t runs;
-    uint64_t put;  /* space of all records that were entered */
+    uint64_t put;  /* space of all records that were entered, and of such stretches */
     uint64_t live; /* and of those that runs point at; a record that was cut in two counts twice */
 };
 
@@ -105,8 +106,9 @@ void tn__wal_index_trim(struct tn__wal_index *index, uint64_t segment);
 uint64_t tn__wal_index_needed(const struct tn__wal_index *index);
 
 /* Do the segments before the last one hold more that is not needed than the log holds that is, or
- * is almost nothing of the oldest one needed? A short log counts only if the disk `is_full`. */
-bool tn__wal_index_wastes(const struct tn__wal_index *index, bool is_full);
+ * is almost nothing of the oldest one needed? A short log counts only if the caller
+ * `saves_space`. */
+bool tn__wal_index_wastes(const struct tn__wal_index *index, bool saves_space);
 
 /* A place in the index, in the order of groups and slots. All zero: the beginning. */
 struct tn__wal_index_place {

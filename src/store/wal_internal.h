@@ -114,6 +114,7 @@ struct tn__wal {
 
     struct tn__wal_index index;       /* the caller's to lock */
     uint64_t needed;                  /* atomic: no run points below this segment */
+    uint64_t live;                    /* atomic: the space of all runs */
     uint32_t drops[TN_WAL_DROPS_MAX]; /* atomic: group + 1 */
     struct tn__wal_readers *readers;
     struct tn__wal_moves *moves; /* NULL: not needed so far */
@@ -133,6 +134,9 @@ void tn__wal_batch_finish(struct tn__wal_batch *batch, struct tn__wal_batch_head
                           uint32_t seed);
 
 /* ---- wal_segment.c ---- */
+
+/* The length of a short segment, such as the first one of a run. */
+uint64_t tn__wal_first_bytes(const struct tn__wal *wal);
 
 /* Make the next segment, at least `bytes` long, going on where it was left. `zeros`: how many may
  * be written now; *done: it is ready. Errors: those of the operations; after one the file is

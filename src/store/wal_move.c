@@ -63,9 +63,9 @@ void tn__wal_moves_free(struct tn__wal_moves *moves)
     }
 }
 
-bool tn__wal_should_move(const struct tn__wal *wal, bool is_full)
+bool tn__wal_should_move(const struct tn__wal *wal, bool saves_space)
 {
-    if (!tn__wal_index_wastes(&wal->index, is_full)) {
+    if (!tn__wal_index_wastes(&wal->index, saves_space)) {
         return false;
     }
     uint64_t oldest = tn__wal_index_needed(&wal->index);

@@ -91,9 +91,6 @@ static int take_record(void *context, const struct tn__wal_batch_head *head,
         tn__wal_states_find(&wal->states, record->group)->seen = head->sequence;
     }
     if (error == TN_OK) {
-        error = tn__wal_index_segment(&wal->index, place.segment);
-    }
-    if (error == TN_OK) {
         error = tn__wal_index_record(&wal->index, record, place);
     }
     return error == TN_OK ? show(recovery, record, bytes) : error;
@@ -214,7 +211,7 @@ static int begin_first(struct tn__wal *wal, const struct tn__wal_scan *scan,
     uint64_t block = wal->options.block_bytes;
     uint64_t need =
         block + tn__wal_batch_padded(wal->own) + tn__wal_batch_padded(tail) + 16 * block;
-    uint64_t usual = wal->options.segment_bytes / TN_WAL_FIRST_DIVISOR / block * block;
+    uint64_t usual = tn__wal_first_bytes(wal);
     return tn__wal_next_begin(wal, number, need > usual ? need : usual);
 }
 

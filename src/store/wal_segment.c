@@ -7,6 +7,12 @@
 
 /* ---- The next segment ---------------------------------------------------------------------- */
 
+uint64_t tn__wal_first_bytes(const struct tn__wal *wal)
+{
+    uint64_t block = wal->options.block_bytes;
+    return wal->options.segment_bytes / TN_WAL_FIRST_DIVISOR / block * block;
+}
+
 void tn__wal_next_abandon(struct tn__wal *wal)
 {
     struct tn__wal_next *next = &wal->next;

@@ -169,6 +169,22 @@ static void K1_a_quiet_group_does_not_keep_what_others_need_no_more(void **state
     rig_free(&two.rig);
 }
 
+/* Write batches of the busy group until one waits for space. */
+static void fill_disk(struct two *two)
+{
+    int error = TN_OK;
+    while (error == TN_OK) {
+        assert_in_range(two->slot, 0, 1000);
+        accept(two, BUSY, ++two->slot, 1, 'b');
+        error = tn__wal_write(two->rig.wal, two->rig.batch);
+        if (error == TN_OK) {
+            assert_int_equal(tn__wal_index(two->rig.wal, two->rig.batch), TN_OK);
+            tn__wal_batch_clear(two->rig.batch);
+        }
+    }
+    assert_int_equal(error, TN_ERROR_DISK_FULL);
+}
+
 /* The busy group needs all of its slots until the disk is full, and then none. */
 static void W4_a_quiet_group_does_not_keep_a_full_disk_full(void **state)
 {
@@ -177,16 +193,9 @@ static void W4_a_quiet_group_does_not_keep_a_full_disk_full(void **state)
     begin(&two, 64 << 10);
     accept(&two, QUIET, 1, 3, 'q');
     write_batch(&two);
-    tn__sim_disk_arm(two.rig.disk, &(struct tn__sim_disk_plan){.space_bytes = 200 << 10});
-    int error = TN_OK;
-    while (error == TN_OK && two.slot < 1000) {
-        accept(&two, BUSY, ++two.slot, 1, 'b');
-        error = tn__wal_write(two.rig.wal, two.rig.batch);
-        if (error == TN_OK) {
-            assert_int_equal(tn__wal_index(two.rig.wal, two.rig.batch), TN_OK);
-            tn__wal_batch_clear(two.rig.batch);
-        }
-    }
+    /* Five segments fit, and not even a short further one. */
+    tn__sim_disk_arm(two.rig.disk, &(struct tn__sim_disk_plan){.space_bytes = 196 << 10});
+    fill_disk(&two);
     assert_false(tn__wal_should_move(two.rig.wal, true));
     accept(&two, QUIET, 1, 4, 'n'); /* the waiting batch is newer than what is moved */
     tn__wal_retain(two.rig.wal, BUSY, two.slot);
@@ -201,6 +210,62 @@ static void W4_a_quiet_group_does_not_keep_a_full_disk_full(void **state)
     start_again(&two);
     assert_int_equal(two.rig.report.damaged, 0);
     assert_int_equal(two.value, 'n');
+    rig_free(&two.rig);
+}
+
+/* This disk frees a removed file when the directory is synced. A writer tries again later (W4). */
+static void write_when_freed(struct two *two)
+{
+    const struct tn__wal_options *options = &two->rig.options;
+    bool more;
+    int error = tn__wal_write(two->rig.wal, two->rig.batch);
+    assert_int_equal(
+        options->files.operations->sync_directory(options->files.context, options->directory),
+        TN_OK);
+    error = error == TN_ERROR_DISK_FULL ? tn__wal_write(two->rig.wal, two->rig.batch) : error;
+    assert_int_equal(error, TN_OK);
+    assert_int_equal(tn__wal_prepare(two->rig.wal, false, &more), TN_OK);
+    assert_int_equal(tn__wal_index(two->rig.wal, two->rig.batch), TN_OK);
+    tn__wal_batch_clear(two->rig.batch);
+}
+
+/* The first segments double their length, so all older ones together are shorter than the next. */
+static void W4_a_log_that_is_not_needed_does_not_keep_a_small_disk_full(void **state)
+{
+    (void)state;
+    for (uint64_t kib = 32; kib <= 128; kib += 8) {
+        struct two two;
+        begin(&two, 64 << 10);
+        tn__sim_disk_arm(two.rig.disk, &(struct tn__sim_disk_plan){.space_bytes = kib << 10});
+        fill_disk(&two);
+        assert_int_equal(tn__wal_write(two.rig.wal, two.rig.batch), TN_ERROR_DISK_FULL);
+        for (uint32_t i = 0; i < 300; i++) {
+            tn__wal_retain(two.rig.wal, BUSY, two.slot);
+            write_when_freed(&two);
+            accept(&two, BUSY, ++two.slot, 1, 'b');
+        }
+        tn__sim_disk_arm(two.rig.disk, &(struct tn__sim_disk_plan){0});
+        start_again(&two);
+        assert_int_equal(two.rig.report.damaged, 0);
+        rig_free(&two.rig);
+    }
+}
+
+/* X4: a resting witness writes only records without entries. */
+static void K1_a_long_stretch_without_entries_is_waste(void **state)
+{
+    (void)state;
+    struct two two;
+    begin(&two, 4 << 20);
+    accept(&two, QUIET, 1, 1, 'q');
+    for (uint64_t attempt = 2; attempt < 1400; attempt++) {
+        promise(&two, BUSY, attempt);
+        write_batch(&two);
+    }
+    assert_true(tn__wal_should_move(two.rig.wal, true));
+    accept(&two, BUSY, 1, 1400, 'b');
+    write_batch(&two);
+    assert_in_range(tn__wal_space(two.rig.wal, BUSY, 1, 1), 300, 130 << 10);
     rig_free(&two.rig);
 }
 
@@ -401,6 +466,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(K1_a_quiet_group_does_not_keep_what_others_need_no_more),
         cmocka_unit_test(W4_a_quiet_group_does_not_keep_a_full_disk_full),
+        cmocka_unit_test(W4_a_log_that_is_not_needed_does_not_keep_a_small_disk_full),
+        cmocka_unit_test(K1_a_long_stretch_without_entries_is_waste),
         cmocka_unit_test(a_log_of_which_most_is_needed_is_left_alone),
         cmocka_unit_test(what_is_newer_than_a_moved_record_stays_the_newest),
         cmocka_unit_test(K2_what_a_checkpoint_has_replaced_is_not_moved),
