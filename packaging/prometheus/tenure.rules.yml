@@ -91,6 +91,14 @@ groups:
           summary: "the disk of {{ $labels.instance }} has too little free space"
           description: "tenure status there says how much to free. Check MAY STOP before you restart another member."
 
+      - alert: TenureCheckpointDoesNotFit
+        expr: tenure_health_condition{name="checkpoint_space"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "the next checkpoint (snapshot) of {{ $labels.instance }} would not fit on its disk"
+          description: "Its log grows until the disk is full, and then it stores no writes. Free space there: tenure status says how much."
+
       - alert: TenureLogStalled
         expr: tenure_groups_stalled > 0
         for: 5m

@@ -215,6 +215,13 @@
         .remedy = "check the disks of all members, and the network between them. 'tenure status "  \
                   "--groups' shows the times of commits and disk writes",                          \
         .alert = "TenureUnhealthy")                                                                \
+    /* See replica/durable/free_space.h. The member serves until its log has filled the disk. */   \
+    LOCAL(CHECKPOINT_SPACE, .name = "checkpoint_space",                                            \
+        .message = "the next checkpoint (snapshot){} would not fit on the disk{}, so the log can " \
+                   "only grow",                                                                    \
+        .remedy = "{free space there}",                                                            \
+        .level = TN_LEVEL_WARNING, .ended = "the next checkpoint fits on the disk again",          \
+        .alert = "TenureCheckpointDoesNotFit")                                                     \
     /* api/v3/etcd_quota.c detects and logs it. */                                                 \
     LOCAL(NEARLY_FULL, .name = "store_nearly_full",                                                \
         .message = "the key-value store has 80 % or more of its quota{}. A full store refuses "    \

@@ -91,13 +91,13 @@ static void note_replay(const struct tn__replica *replica, struct tn__health_sta
 
 /* What is left on a disk that is full or nearly full, and what to free. */
 struct shortage {
-    char left[48];
-    char remedy[128];
+    char left[96];
+    char remedy[sizeof(struct member_names) + 192];
 };
 
 static unsigned long long missing_mib(const struct tn__free_space *space)
 {
-    return (space->wanted_bytes - space->free_bytes + MIB - 1) / MIB;
+    return (space->advised_bytes - space->free_bytes + MIB - 1) / MIB;
 }
 
 static struct shortage find_shortage(const struct tn_node *node, uint32_t own)
@@ -107,8 +107,7 @@ static struct shortage find_shortage(const struct tn_node *node, uint32_t own)
     const unsigned long long inodes = atomic_load(&node->file_writer.free_inodes);
     struct shortage shortage = {.remedy = "delete other files there, or enlarge the file system"};
     /* XFS makes inodes from its free bytes, so a lack of bytes comes first. */
-    if (inodes < TN_SPACE_LOW_INODES &&
-        atomic_load(&node->file_writer.free_bytes) >= config->log_segment_bytes) {
+    if (inodes < TN_SPACE_LOW_INODES && tn__node_free_bytes(node) >= config->log_segment_bytes) {
         snprintf(shortage.left, sizeof(shortage.left), ", with %llu inodes left", inodes);
         return shortage;
     }
@@ -117,10 +116,58 @@ static struct shortage find_shortage(const struct tn_node *node, uint32_t own)
     bool may_fetch = !config->is_witness && (!is_voter || (own & TN_TROUBLE_BEHIND) != 0);
     snprintf(shortage.left, sizeof(shortage.left), ", with %llu MiB left",
              (unsigned long long)(space->free_bytes / MIB));
+    bool is_unread = !config->is_witness && atomic_load(&node->health.wal_error) != TN_OK;
     snprintf(shortage.remedy, sizeof(shortage.remedy), "free at least %llu MiB more%s",
              missing_mib(space),
-             may_fetch ? ", plus room for the data that it has yet to fetch" : "");
+             may_fetch   ? ", plus room for the data that it has yet to fetch"
+             : is_unread ? ", plus twice the size of the data"
+                         : "");
     return shortage;
+}
+
+/* The full voters that are not connected, or are known to lack writes. */
+static tn_member_set find_lagging_servers(const struct tn_node *node)
+{
+    const struct tn__roster *roster = &node->config.roster;
+    tn_member_set servers = tn__roster_voters(roster) & ~roster->witnesses;
+    tn_member_set lagging = servers & ~tn__replica_view(node->replica).connected;
+    for (; servers != 0; servers &= servers - 1) {
+        uint32_t i = (uint32_t)__builtin_ctz(servers);
+        uint32_t effects = tn__troubles_effects(tn__replica_troubles(node->replica, i));
+        lagging |= (effects & (TN_EFFECT_NO_COPY | TN_EFFECT_UNCONFIRMED)) != 0 ? 1U << i : 0;
+    }
+    return lagging;
+}
+
+/* X3: only an open WAL is ever freed. A witness without one can't see whether a connected server
+ * has all writes, so the operator has to check that. */
+static void explain_closed_wal(const struct tn_node *node, struct shortage *shortage)
+{
+    const struct shortage plain = *shortage;
+    struct tn__text text;
+    tn__text_init(&text, shortage->left, sizeof(shortage->left));
+    tn__text_add(&text, "%s, so the WAL can't be opened", plain.left);
+    tn__text_init(&text, shortage->remedy, sizeof(shortage->remedy));
+    tn__text_add(&text, "%s", plain.remedy);
+    tn_member_set lagging = find_lagging_servers(node);
+    if (node->config.is_witness && lagging != 0) {
+        tn__text_add(&text, ". Keep the data directory, because it may have writes that %s lacks",
+                     names_of(node, lagging, " or ").text);
+    } else if (node->config.is_witness) {
+        tn__text_add(&text, ". Or replace this witness, but only once all servers run and have "
+                            "caught up (docs/guides/witness_failure.md)");
+    }
+}
+
+static void note_checkpoint_space(const struct tn_node *node, uint32_t own,
+                                  struct tn__health_status *conditions)
+{
+    const struct shortage shortage = find_shortage(node, own);
+    char size[48];
+    snprintf(size, sizeof(size), " of about %llu MiB",
+             (unsigned long long)((node->replica->health.space.checkpoint_bytes + MIB - 1) / MIB));
+    tn__conditions_note(conditions, TN_CONDITION_CHECKPOINT_SPACE,
+                        TN_FIGURES(size, shortage.left, shortage.remedy));
 }
 
 /* `fails`: DISK_FULL holds. DISK_LOW also holds while the disk is full. */
@@ -129,21 +176,26 @@ static void note_space(const struct tn_node *node, uint32_t own, bool fails,
 {
     const struct tn__free_space *space = &node->replica->health.space;
     bool is_full = space->condition == TN_TROUBLE_DISK_FULL;
+    struct shortage shortage = {.remedy = "free space there"};
     if (is_full || space->condition == TN_TROUBLE_DISK_LOW) {
-        const struct shortage shortage = find_shortage(node, own);
+        shortage = find_shortage(node, own);
         tn__conditions_note(conditions, TN_CONDITION_DISK_LOW,
                             TN_FIGURES(is_full ? "full" : NULL, shortage.left, shortage.remedy));
-        if (fails) {
-            tn__conditions_note(conditions, TN_CONDITION_DISK_FULL,
-                                TN_FIGURES(shortage.left, shortage.remedy));
+    }
+    if (fails) {
+        if (atomic_load(&node->health.wal_error) == TN_ERROR_DISK_FULL) {
+            explain_closed_wal(node, &shortage);
         }
-    } else if (fails) {
-        tn__conditions_note(conditions, TN_CONDITION_DISK_FULL, NULL);
+        tn__conditions_note(conditions, TN_CONDITION_DISK_FULL,
+                            TN_FIGURES(shortage.left, shortage.remedy));
     }
     if (space->condition == TN_TROUBLE_DISK_SMALL) {
         char missing[32];
         snprintf(missing, sizeof(missing), "%llu MiB more", missing_mib(space));
         tn__conditions_note(conditions, TN_CONDITION_DISK_SMALL, TN_FIGURES(missing));
+    }
+    if (space->blocks_checkpoint) {
+        note_checkpoint_space(node, own, conditions);
     }
 }
 

@@ -69,14 +69,16 @@ void tn__node_health_report(struct tn_node *node)
 {
     bool expires = tn__tls_context_expires_soon(node->peer_tls) ||
                    tn__tls_context_expires_soon(node->client_tls);
-    uint32_t conditions = (node->failure.reason != NULL ? TN_TROUBLE_DAMAGED : 0) |
+    bool wal_lacks_space = atomic_load(&node->health.wal_error) == TN_ERROR_DISK_FULL;
+    uint32_t conditions = (wal_lacks_space ? TN_TROUBLE_DISK_FULL : 0) |
+                          (node->failure.reason != NULL ? TN_TROUBLE_DAMAGED : 0) |
                           (tn__node_halt_fault(node) != NULL ? TN_TROUBLE_HALTED : 0) |
                           (tn__node_disk_fault(node) != NULL ? TN_TROUBLE_DISK_FAULT : 0) |
                           (atomic_load(&node->health.backup_fails) ? TN_TROUBLE_BACKUP : 0) |
                           (atomic_load(&node->health.openings) != 0 ? TN_TROUBLE_REPLAYING : 0) |
                           (expires ? TN_TROUBLE_CERTIFICATE : 0);
     tn_time now = tn__node_enter(node);
-    uint64_t usable = tn__free_space_usable(atomic_load(&node->file_writer.free_bytes),
+    uint64_t usable = tn__free_space_usable(tn__node_free_bytes(node),
                                             atomic_load(&node->file_writer.free_inodes));
     tn__replica_free_space(node->replica, usable, node->config.log_segment_bytes, now);
     tn__replica_report_health(node->replica, conditions, now, tn__random_next(&node->random));
@@ -99,6 +101,11 @@ void tn__node_health_tick(void *owner)
         .revision = node->front.context != NULL ? node->front.revision(node->front.context) : 0,
     };
     tn__peers_state_last_write(node->peers, node->greeting.hello.last_write);
+}
+
+uint64_t tn__node_free_bytes(const struct tn_node *node)
+{
+    return atomic_load(&node->file_writer.free_bytes);
 }
 
 uint64_t tn__node_ticks(const struct tn_node *node)

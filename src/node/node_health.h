@@ -49,6 +49,7 @@ void tn__node_check_alone(struct tn_node *node, tn_time before, tn_time now);
 
 struct tn__node_health {
     _Atomic bool backup_fails; /* set by the thread that writes scheduled backups */
+    _Atomic int wal_error;     /* of the last try to open the WAL; 0: it is open, or not needed */
     _Atomic uint64_t ticks; /* liveness counter: rises twice a second while the event loop runs */
     _Atomic uint32_t openings; /* calls of tn_group_open() that are under way */
     bool is_report_due;        /* a connection has ended: report that at the end of the turn */
@@ -69,6 +70,10 @@ void tn__node_note_backup(struct tn_node *node, bool has_failed);
 
 /* Record the beginning or the end of a call of tn_group_open(). Any thread may call this. */
 void tn__node_note_opening(struct tn_node *node, bool begins);
+
+/* The free space of the data directory's file system, as last measured, or TN_SPACE_UNKNOWN. Any
+ * thread may call this. */
+uint64_t tn__node_free_bytes(const struct tn_node *node);
 
 /* Returns a counter that rises while the event loop runs. If it stays the same for some seconds, a
  * watchdog can conclude that the loop is stuck. Any thread may call this. */

@@ -477,10 +477,11 @@ void tn__replica_report_health(struct tn__replica *replica, uint32_t of_world, t
  * connected, or below TN_FEATURE_HEALTH, none are known. */
 uint32_t tn__replica_troubles(const struct tn__replica *replica, uint32_t member);
 
-/* W4: does a write of the WAL wait for free space? */
+/* W4: does a write of the WAL wait for free space, or its opening? */
 static inline bool tn__replica_waits_for_space(const struct tn__replica *replica)
 {
-    return replica->disk == TN_LOG_DISK_FULL;
+    return replica->disk == TN_LOG_DISK_FULL ||
+           (replica->health.of_world & TN_TROUBLE_DISK_FULL) != 0;
 }
 
 /* The highest committed slot of all groups but the cluster log. */

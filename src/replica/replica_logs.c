@@ -220,8 +220,7 @@ int tn__replica_add(struct tn__replica *replica, const struct tn__replica_group_
     tn_assert(replica->members.is_gone || group->is_witnessed == (tn__replica_is_witness(replica) &&
                                                                   !options->decides_members));
     if (group->is_witnessed) {
-        group->executor->positions.kept_bytes =
-            tn__recovery_bytes(options->recovery, group->id, status.committed - group->applied);
+        tn__replica_witness_open(group, status.committed);
     }
     if (options->decides_members) {
         replica->members.group = options->id;

@@ -344,7 +344,7 @@ static void draw_witnesses(uint64_t *random, struct tn__swarm *swarm)
     swarm->faults.upgrades = is_upgraded;
     world->has_witnesses = 1;
     world->witnesses_count = is_upgraded ? 0 : (uint32_t)PICK(random, most, most, most > 0, 0);
-    world->witness_bytes = PICK(random, 0, 0, 2000, 20000);
+    world->witness_bytes = PICK(random, 0, 0, 16, 160) * world->block_bytes;
 }
 
 /* Half of the groups are founded on the first member and some others, witnesses included. */

@@ -77,7 +77,9 @@ def other_data_fills_the_witness():
 def the_log_fills_the_witness():
     """The cluster log is in the oldest segment, and no byte is free for a position."""
     three.kill("b")
-    write(40)
+    for _ in range(20):  # on a slow machine, some writes time out
+        if three.metric("c", "tenure_witness_log_bytes") < 40 << 20:
+            write(8)
     three.fill("c")
     write_until_full("c")
     three.fill("c")

@@ -58,9 +58,15 @@ class ThreeHosts:
         return self.hosts[name].run(["env", "TENURE_ENDPOINTS=127.0.0.1:2379", TENURE, *words],
                                     seconds=2 * cluster.PATIENCE)
 
-    def put(self, name, size=1):
-        value = base64.b64encode(b"v" * size).decode()
-        return self.ask(name, "/v3/kv/put", {"key": "aw==", "value": value})[0] == 200
+    def put(self, name, size=1, key="k"):
+        body = {"key": base64.b64encode(key.encode()).decode(),
+                "value": base64.b64encode(b"v" * size).decode()}
+        return self.ask(name, "/v3/kv/put", body)[0] == 200
+
+    def metric(self, name, series):
+        """-1 if the member does not show it."""
+        lines = (self.ask(name, "/metrics")[1] or "").splitlines()
+        return next((int(line.split()[1]) for line in lines if line.startswith(series + " ")), -1)
 
     def conditions(self, name):
         found = self.get(name, "/v1/status").get("health", {}).get("conditions", [])

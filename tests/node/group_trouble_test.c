@@ -18,6 +18,7 @@
 #include "node/group/node_groups.h"
 #include "os/clock.h"
 #include "os/file_posix.h"
+#include "support/await.h"
 #include "support/group_cluster.h"
 #include "support/show.h"
 
@@ -393,14 +394,12 @@ static int faulty_data_sync(void *context, tn__file file)
     return error != 0 ? error : real->data_sync(context, file);
 }
 
-/* Start a node whose log is written through the faulty table; its words are not. */
-static void start_faulty(uint32_t index)
+/* Returns the sound table. */
+static struct tn__files make_files_faulty(struct tn_node *node)
 {
     atomic_store(&write_error, 0);
     atomic_store(&allocate_error, 0);
     atomic_store(&sync_error, 0);
-    cluster_start(&cluster.cluster, index);
-    struct tn_node *node = cluster.cluster.nodes[index].node;
     struct tn__files *files = &node->file_writer.node_file.files;
     struct tn__files sound = *files;
     real = sound.operations;
@@ -414,10 +413,19 @@ static void start_faulty(uint32_t index)
     files->operations = &faulty; /* for what is opened from now on: the log */
     pthread_mutex_unlock(&node->file_writer.writing);
     pthread_mutex_unlock(&node->groups_mutex);
+    return sound;
+}
+
+/* Start a node whose log is written through the faulty table; its words are not. */
+static void start_faulty(uint32_t index)
+{
+    cluster_start(&cluster.cluster, index);
+    struct tn_node *node = cluster.cluster.nodes[index].node;
+    const struct tn__files sound = make_files_faulty(node);
     group_cluster_open(&cluster, index);
     pthread_mutex_lock(&node->groups_mutex);
     pthread_mutex_lock(&node->file_writer.writing);
-    *files = sound;
+    node->file_writer.node_file.files = sound;
     pthread_mutex_unlock(&node->file_writer.writing);
     pthread_mutex_unlock(&node->groups_mutex);
 }
@@ -457,6 +465,31 @@ static void W4_a_full_disk_stops_one_member_until_there_is_space(void **state)
     assert_int_equal(group_cluster_add(&cluster, 2, 'd', 1), 3);
     group_cluster_await_equal(&cluster, 3);
     group_cluster_end(&cluster);
+}
+
+static void a_program_is_not_ready_while_its_wal_cannot_be_opened(void **state)
+{
+    (void)state;
+    static const int errors[] = {TN_ERROR_DISK_FULL, TN_ERROR_IO};
+    for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++) {
+        group_cluster_make(&cluster, 1, TN_LOG_MODE_LEASED);
+        cluster_start(&cluster.cluster, 0);
+        struct tn_node *node = cluster.cluster.nodes[0].node;
+        AWAIT(tn_node_is_ready(node));
+        (void)make_files_faulty(node);
+        atomic_store(&allocate_error, errors[i]);
+        const struct tn_group_options options = {.id = 3};
+        assert_int_equal(
+            tn_group_open(node, &options, &cluster.groups[0], cluster.why, sizeof(cluster.why)),
+            errors[i]);
+        uint64_t ticks = tn__node_ticks(node);
+        AWAIT(tn__node_ticks(node) >= ticks + 2); /* it has checked its health since */
+        assert_false(tn_node_is_ready(node));
+        atomic_store(&allocate_error, 0);
+        group_cluster_open(&cluster, 0);
+        AWAIT(tn_node_is_ready(node));
+        group_cluster_end(&cluster);
+    }
 }
 
 static void W2_a_failing_sync_is_final_and_the_others_go_on(void **state)
@@ -685,6 +718,7 @@ int main(void)
         cmocka_unit_test(N4_a_leader_without_a_majority_cannot_say_what_becomes_of_a_call),
         cmocka_unit_test(a_stop_with_proposals_under_way_ends_each_once),
         cmocka_unit_test(W4_a_full_disk_stops_one_member_until_there_is_space),
+        cmocka_unit_test(a_program_is_not_ready_while_its_wal_cannot_be_opened),
         cmocka_unit_test(W2_a_failing_sync_is_final_and_the_others_go_on),
         cmocka_unit_test(W2_a_log_that_cannot_be_written_any_more_is_final_too),
         cmocka_unit_test(V4_a_member_whose_log_is_gone_learns_and_votes_no_more),

@@ -63,6 +63,7 @@ TITLES_WITHOUT_RECIPE = {
     "guides/full_store.md": [
         "What works meanwhile", "btrfs, ZFS and snapshots",  # tests/cluster/file_systems.test.py
     ],
+    "guides/witness_failure.md": ["The witness's disk is full"],  # cluster/disk_space.test.py
     "guides/docker.md": ["From a compose file for etcd"],  # no command
     "guides/fencing.md": ["S3, and other storage that cannot check a token"],  # no command
     "guides/from_etcd.md": ["Before you switch"],  # no procedure

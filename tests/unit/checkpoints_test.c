@@ -359,6 +359,24 @@ static void after_a_failure_it_pauses_unless_a_program_asks(void **unused)
     assert_int_equal(try_at(200, 900 * MIB, now), 0);
 }
 
+static void K1_a_checkpoint_that_has_not_fitted_is_tried_when_space_returns(void **unused)
+{
+    (void)unused;
+    assert_true(is_wanted(50, 900 * MIB, TN_SECOND));
+    data[1].error = TN_ERROR_DISK_FULL;
+    assert_int_equal(try_at(50, 900 * MIB, TN_SECOND), TN_ERROR_DISK_FULL);
+    assert_in_range(tn__checkpoints_next_bytes(&checkpoints), TN_CHECKPOINT_HEAD_BYTES, MIB);
+    assert_int_equal(tn__checkpoints_next_bytes_max(&checkpoints, 900 * MIB), 900 * MIB);
+    (void)tn__checkpoints_sized(&checkpoints, 20 * MIB);
+    assert_int_equal(tn__checkpoints_next_bytes(&checkpoints), 20 * MIB);
+    assert_int_equal(tn__checkpoints_next_bytes_max(&checkpoints, 900 * MIB), 20 * MIB);
+    assert_false(is_wanted(60, 900 * MIB, 2 * TN_SECOND));
+    tn__checkpoints_have_space(&checkpoints);
+    assert_true(is_wanted(60, 900 * MIB, 2 * TN_SECOND));
+    data[1].error = 0;
+    assert_int_equal(try_at(60, 900 * MIB, 2 * TN_SECOND), 0);
+}
+
 /* 1,000 values of 1 MiB: the tail has 32 of them. */
 static void K1_a_tail_of_long_values_is_short(void **unused)
 {
@@ -588,6 +606,7 @@ int main(void)
         TEST(plain_data_is_saved_and_loaded_by_the_group),
         TEST(K6_a_restored_checkpoint_refuses_data_that_it_does_not_replace),
         TEST(after_a_failure_it_pauses_unless_a_program_asks),
+        TEST(K1_a_checkpoint_that_has_not_fitted_is_tried_when_space_returns),
         TEST(K1_a_tail_of_long_values_is_short),
         TEST(K1_frequent_checkpoints_keep_32_mib_of_log),
         TEST(K1_one_is_due_when_the_state_has_shrunk),

@@ -63,6 +63,71 @@ static void X3_a_witness_has_time_to_free_what_it_has_dropped(void **state)
     }
 }
 
+/* After the free space has stayed so for a minute, from the state in `space`. */
+static bool blocks_checkpoint(struct tn__free_space *space, uint64_t free_bytes,
+                              struct tn__space_needs needs)
+{
+    static tn_time now;
+    needs.segment_bytes = 32 * MIB;
+    tn__free_space_update(space, free_bytes, &needs, now += TN_SECOND);
+    tn__free_space_update(space, free_bytes, &needs, now += 60 * TN_SECOND);
+    return space->blocks_checkpoint;
+}
+
+static void K1_the_next_checkpoint_must_fit_beside_the_next_segment(void **state)
+{
+    (void)state;
+    static const struct {
+        uint64_t checkpoint, free;
+        bool blocks;
+    } rows[] = {{200, 60, true}, {200, 231, true}, {200, 232, false},
+                {1, 20, false},  {10, 19, true},   {0, 0, false}};
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct tn__free_space space = {0};
+        const struct tn__space_needs needs = {.checkpoint_bytes = rows[i].checkpoint * MIB};
+        assert_int_equal(blocks_checkpoint(&space, rows[i].free * MIB, needs), rows[i].blocks);
+        assert_int_equal(space.condition,
+                         condition_of(rows[i].free * MIB, (struct tn__space_needs){0}));
+        assert_false(blocks_checkpoint(&space, TN_SPACE_UNKNOWN, needs));
+    }
+}
+
+static void K1_a_checkpoint_in_progress_neither_begins_nor_ends_the_warning(void **state)
+{
+    (void)state;
+    struct tn__free_space space = {0};
+    const struct tn__space_needs idle = {.checkpoint_bytes = 200 * MIB};
+    const struct tn__space_needs saving = {.checkpoint_bytes = 200 * MIB,
+                                           .writing_bytes = 200 * MIB};
+    assert_false(blocks_checkpoint(&space, 40 * MIB, saving));
+    assert_true(blocks_checkpoint(&space, 100 * MIB, idle));
+    assert_true(blocks_checkpoint(&space, 90 * MIB, saving));
+}
+
+/* The WAL takes two segments, and a full member's log grows until its checkpoint is due. */
+static void no_condition_returns_after_the_advised_space_was_freed(void **state)
+{
+    (void)state;
+    static const struct {
+        struct tn__space_needs needs;
+        uint64_t log_bytes;
+    } rows[] = {
+        {{.witness_bytes = 8 * MIB}, 0},
+        {{.checkpoint_bytes = 1, .checkpoint_bytes_max = 1}, 64 * MIB},
+        {{.checkpoint_bytes = 2000 * MIB, .checkpoint_bytes_max = 2000 * MIB}, 2000 * MIB},
+        {{.checkpoint_bytes = 100 * MIB, .checkpoint_bytes_max = 300 * MIB}, 300 * MIB},
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct tn__free_space space = {0};
+        struct tn__space_needs needs = rows[i].needs;
+        (void)blocks_checkpoint(&space, 0, needs);
+        needs.checkpoint_bytes = needs.checkpoint_bytes_max;
+        assert_false(
+            blocks_checkpoint(&space, space.advised_bytes - 64 * MIB - rows[i].log_bytes, needs));
+        assert_int_equal(space.condition, 0);
+    }
+}
+
 static void backups_leave_the_space_that_the_data_needs(void **state)
 {
     (void)state;
@@ -102,6 +167,9 @@ int main(void)
         cmocka_unit_test(a_disk_is_full_for_a_checkpoint_that_has_not_fitted),
         cmocka_unit_test(X5_a_witness_needs_twice_what_it_may_still_have_to_keep),
         cmocka_unit_test(X3_a_witness_has_time_to_free_what_it_has_dropped),
+        cmocka_unit_test(K1_the_next_checkpoint_must_fit_beside_the_next_segment),
+        cmocka_unit_test(K1_a_checkpoint_in_progress_neither_begins_nor_ends_the_warning),
+        cmocka_unit_test(no_condition_returns_after_the_advised_space_was_freed),
         cmocka_unit_test(backups_leave_the_space_that_the_data_needs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -82,7 +82,9 @@ static void note_opening(const struct tn__api *api, struct tn__health_status *co
 {
     struct tn_group_status group = {0};
     bool is_here = tn__node_groups_look(api->node, TN_STORE_GROUP, &group, 1) == 1;
-    const char *cause = is_here ? NULL : conditions->reasons[TN_CONDITION_DISK_LOW];
+    const char *full = conditions->reasons[TN_CONDITION_DISK_FULL];
+    const char *shortage = full != NULL ? full : conditions->reasons[TN_CONDITION_DISK_LOW];
+    const char *cause = is_here ? NULL : shortage;
     if (is_here && group.log.leader == 0 && group.log.state != TN_LOG_STATE_BEHIND &&
         group.executed == group.log.committed) {
         cause = "this node waits for a leader";

@@ -10,6 +10,7 @@
 #include "api/monitor/metrics_text.h"
 #include "base/assert.h"
 #include "node/disk/node_store_fault.h"
+#include "node/node_health.h"
 #include "replica/members/obstacle_text.h"
 #include "replica/members/replica_copies.h"
 #include "replica/durable/replica_witness.h"
@@ -248,6 +249,7 @@ void tn__metrics_groups_gather(struct tn__metrics_groups *groups, const struct t
     groups->is_witness = tn__replica_is_witness(replica);
     groups->has_copies = copies.group != TN_NO_GROUP;
     groups->copies = (uint32_t)__builtin_popcount(copies.holders);
+    groups->free_bytes = tn__node_free_bytes(node);
     groups->witnessed_bytes = tn__replica_witnessed_bytes(replica);
     uint32_t first = 0;
     uint32_t count;
@@ -264,8 +266,8 @@ static void write_copies(struct tn__text *text, const struct tn__metrics_groups 
 {
     value(text, "tenure_witnesses", "members that are witnesses", groups->witnesses);
     value(text, "tenure_is_witness", "1 if this member is a witness", groups->is_witness);
-    value(text, "tenure_witness_log_bytes", "of the log that this witness keeps for others",
-          groups->witnessed_bytes);
+    value(text, "tenure_witness_log_bytes",
+          "disk space of the log that this witness keeps for others", groups->witnessed_bytes);
     if (groups->has_copies != 0) {
         value(text, "tenure_copies", "members with the newest writes, of the group with the fewest",
               groups->copies);
@@ -299,6 +301,10 @@ static void write_groups(struct tn__text *text, const struct tn__metrics_groups 
     value(text, "tenure_groups_stalled", "groups whose machine asks for a retry", groups->stalled);
     value(text, "tenure_disk_fault", "1: the log or a checkpoint is damaged, or the disk hangs",
           groups->disk_fault);
+    if (groups->free_bytes != TN_SPACE_UNKNOWN) {
+        value(text, "tenure_disk_free_bytes", "of the data directory's file system",
+              groups->free_bytes);
+    }
     value(text, "tenure_groups_waiting", "proposals not yet proposed", groups->waiting);
     value(text, "tenure_groups_calls", "proposals of this node under way", groups->calls);
     value(text, "tenure_groups_retries_total", "retries that machines asked for", groups->retries);

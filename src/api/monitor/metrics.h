@@ -33,6 +33,7 @@ struct tn__metrics_groups {
     uint32_t copies;
     uint32_t obstacles[TN_OBSTACLES_END]; /* members and groups that wait; the caller sets it */
     uint64_t witnessed_bytes;
+    uint64_t free_bytes; /* of the disk, or TN_SPACE_UNKNOWN */
     uint64_t waiting;
     uint64_t calls;
     uint64_t retries;

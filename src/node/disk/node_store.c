@@ -147,6 +147,7 @@ int tn__store_open(struct tn__groups *groups, char *why, size_t why_size)
     if (error != 0) {
         tn__store_close(store);
     }
+    atomic_store(&groups->node->health.wal_error, error);
     return error;
 }
 

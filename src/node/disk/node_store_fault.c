@@ -65,6 +65,10 @@ void tn__store_look_for_lost_promise(struct tn__store *store)
 const char *tn__node_disk_fault(const struct tn_node *node)
 {
     const struct tn__groups *groups = node->groups;
+    int wal_error = atomic_load(&node->health.wal_error);
+    if (wal_error != TN_OK && wal_error != TN_ERROR_DISK_FULL) { /* that one is DISK_FULL */
+        return "the WAL can't be opened: see the messages of this member";
+    }
     if (groups == NULL || groups->stopped) {
         return NULL;
     }

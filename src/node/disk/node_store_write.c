@@ -15,6 +15,7 @@
 #include "os/clock.h"
 #include "os/thread.h"
 #include "replica/durable/repair.h"
+#include "replica/durable/replica_space.h"
 
 /* After this time without a write, a seal confirms the last batch. */
 #define QUIET_NS TN_SECOND
@@ -120,7 +121,8 @@ static void move_records(struct tn__store *store)
 {
     struct tn__wal_batch *batch = gathering(store)->wal;
     /* Only the loop changes the index, so it may look at it without the mutex. */
-    bool wastes = tn__wal_should_move(store->wal, store->writer.disk == TN_LOG_DISK_FULL);
+    bool wastes =
+        tn__wal_should_move(store->wal, tn__replica_saves_space(store->groups->node->replica));
     enum tn__log_move move = tn__log_writer_move(&store->writer, wastes);
     if (move == TN_LOG_MOVE_READING) {
         store->moves = (struct tn__reading){.op.kind = TN_OP_READING,

@@ -410,8 +410,9 @@ bool tn__executor_end_load(struct tn__executor *executor, struct tn_log_recovere
  * failed, or 0 [any]. */
 int tn__executor_load_error(const struct tn__executor *executor, uint32_t *machine);
 
-/* Witness. True: the job of `positions` has ended. The log has the slots up to `committed`. */
-bool tn__executor_end_position(struct tn__executor *executor, uint64_t committed, tn_time now);
+/* Witness. True: the job of `positions` has ended. */
+bool tn__executor_end_position(struct tn__executor *executor, const struct tn__log_meter *meter,
+                               tn_time now);
 
 /* G10, after the halt: have the checkpoint removed. Then the executor's side is to be run. False:
  * not yet, as the log is being read back, or a checkpoint is being made. */
@@ -594,6 +595,8 @@ void tn__executor_unpin_backup(struct tn__executor *executor);
 /* executor_position.c: is one to be stored [any]? Store it [executor]. */
 bool tn__executor_has_position(const struct tn__executor *executor);
 void tn__executor_store_position(struct tn__executor *executor);
+/* Reserve disk space for the next one [executor, or the opening]. */
+void tn__executor_reserve_position(const struct tn__executor *executor);
 
 /* executor_removal.c [executor] */
 void tn__executor_remove_checkpoint(struct tn__executor *executor);

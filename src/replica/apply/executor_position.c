@@ -14,6 +14,12 @@ bool tn__executor_has_position(const struct tn__executor *executor)
            TN_TRANSFER_GIVEN;
 }
 
+void tn__executor_reserve_position(const struct tn__executor *executor)
+{
+    const struct tn__checkpoints_options *options = &executor->checkpoints.options;
+    tn__checkpoint_reserve(&options->place, options->key, POSITION_RESERVE_BYTES);
+}
+
 void tn__executor_store_position(struct tn__executor *executor)
 {
     struct tn__positions *positions = &executor->positions;
@@ -30,15 +36,15 @@ void tn__executor_store_position(struct tn__executor *executor)
     if (positions->error == TN_OK) {
         executor->state = state;
     }
-    tn__checkpoint_reserve(&executor->checkpoints.options.place, executor->checkpoints.options.key,
-                           POSITION_RESERVE_BYTES);
+    tn__executor_reserve_position(executor);
     atomic_store_explicit(&positions->job, TN_TRANSFER_DONE, memory_order_release);
 }
 
-bool tn__executor_end_position(struct tn__executor *executor, uint64_t committed, tn_time now)
+bool tn__executor_end_position(struct tn__executor *executor, const struct tn__log_meter *meter,
+                               tn_time now)
 {
     struct tn__positions *positions = &executor->positions;
-    if (!tn__positions_end(positions, executor->passed, committed, now)) {
+    if (!tn__positions_end(positions, meter, now)) {
         return false;
     }
     uint64_t slot = executor->state.slot;

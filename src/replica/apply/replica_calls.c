@@ -378,7 +378,7 @@ void tn__replica_calls_commit(struct tn__replica_group *group, const struct tn_l
                               uint32_t count)
 {
     if (group->is_witnessed) {
-        tn__replica_witness_commit(group, entries, count);
+        tn__replica_witness_commit(group, entries[count - 1].slot);
     } else if (group->executor != NULL) {
         struct tn__executor *executor = group->executor;
         uint64_t put = atomic_load(&executor->put);

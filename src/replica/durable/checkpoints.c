@@ -117,6 +117,7 @@ bool tn__checkpoints_sized(struct tn__checkpoints *checkpoints, uint64_t state_b
     uint64_t most = tn__larger(checkpoints->state_bytes_most, state_bytes);
     bool shrinks = state_bytes <= most / SHRUNK_PART &&
                    most - state_bytes > checkpoints->options.bounds.space_bytes / SHRUNK_PART;
+    checkpoints->state_bytes = state_bytes;
     checkpoints->state_bytes_most = shrinks ? state_bytes : most;
     checkpoints->has_shrunk = checkpoints->has_shrunk || shrinks;
     return shrinks;
@@ -258,6 +259,8 @@ int tn__checkpoints_saved(struct tn__checkpoints *checkpoints, const struct tn__
     tn_assert(state_of(checkpoints) == TN_CHECKPOINTS_SAVING && checkpoints->to == NULL);
     checkpoints->tries += 1;
     checkpoints->error = checkpoints->job_error;
+    checkpoints->failed_bytes =
+        checkpoints->error == TN_ERROR_DISK_FULL ? checkpoints->job_bytes : 0;
     if (checkpoints->error != TN_OK) {
         tn_mark("checkpoint: saving has failed");
         checkpoints->asked = 0; /* the waiting callers get the error */
@@ -301,6 +304,27 @@ uint64_t tn__checkpoints_log_ahead(const struct tn__checkpoints *checkpoints)
     }
     uint64_t tail = tn__schedule_tail_bytes(&checkpoints->options.bounds, checkpoints->bytes);
     return tail + tn__smaller(log_space_max(checkpoints), UINT64_MAX - tail);
+}
+
+uint64_t tn__checkpoints_next_bytes(const struct tn__checkpoints *checkpoints)
+{
+    return tn__larger(checkpoints->state_bytes != 0 ? checkpoints->state_bytes : checkpoints->bytes,
+                      checkpoints->failed_bytes);
+}
+
+uint64_t tn__checkpoints_next_bytes_max(const struct tn__checkpoints *checkpoints,
+                                        uint64_t executed_bytes)
+{
+    uint64_t grown = checkpoints->bytes + tn__checkpoints_log_bytes(checkpoints, executed_bytes);
+    return tn__larger(tn__checkpoints_next_bytes(checkpoints),
+                      checkpoints->state_bytes != 0 ? 0 : grown);
+}
+
+void tn__checkpoints_have_space(struct tn__checkpoints *checkpoints)
+{
+    if (checkpoints->error == TN_ERROR_DISK_FULL) {
+        checkpoints->resume_at = 0;
+    }
 }
 
 uint64_t tn__checkpoints_tail(const struct tn__checkpoints *checkpoints)

@@ -21,7 +21,7 @@
  *   RESTS   the loop      Success: it gives up the log below the checkpoint.
  *     or
  *   PAUSES  the loop      Failure: the old checkpoint and the log stay. It tries again a minute
- *                         later, or when a program asks.
+ *                         later, when a program asks, or when a full disk has space again.
  *
  * checkpoint_schedule.h decides when the log is long enough. A hold on the log ends with its
  * opening (K3), so a program gets a grace period to renew it before a checkpoint becomes due.
@@ -145,6 +145,8 @@ struct tn__checkpoints {
     uint64_t gap_first;
     uint64_t gap_end;
     uint64_t truncated; /* the machines cover this slot, and the log above it stays; 0: no report */
+    uint64_t state_bytes;      /* as last reported; 0: the group reports no size */
+    uint64_t failed_bytes;     /* that the last try had when the disk became full; 0: it did not */
     uint64_t state_bytes_most; /* the highest size of the state since it has last shrunk */
     bool has_shrunk;           /* the state, since the last checkpoint was wanted */
     bool has_freed_all; /* the last checkpoint has kept a short tail, and no spare segments */
@@ -217,6 +219,17 @@ int tn__checkpoints_saved(struct tn__checkpoints *checkpoints, const struct tn__
 /* How many bytes the log needs until it is shortened again, with what it keeps then. 0: the group
  * has made no checkpoint, or the last one was to free all that it could. */
 uint64_t tn__checkpoints_log_ahead(const struct tn__checkpoints *checkpoints);
+
+/* The expected size of the next checkpoint: the reported size of the state, or else that of the
+ * last checkpoint. It is at least what a failed try has not found space for. */
+uint64_t tn__checkpoints_next_bytes(const struct tn__checkpoints *checkpoints);
+
+/* The same if each value since the last checkpoint has enlarged a state that reports no size. */
+uint64_t tn__checkpoints_next_bytes_max(const struct tn__checkpoints *checkpoints,
+                                        uint64_t executed_bytes);
+
+/* The next checkpoint fits again. End the pause after one that did not. */
+void tn__checkpoints_have_space(struct tn__checkpoints *checkpoints);
 
 /* How many slots the log keeps below a checkpoint. */
 uint64_t tn__checkpoints_tail(const struct tn__checkpoints *checkpoints);

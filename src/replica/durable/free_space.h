@@ -2,9 +2,14 @@
  *
  * The WAL is preallocated, and a resting witness writes almost nothing. So a failed write shows a
  * full disk too late: when the member is needed. The result is reported as a health problem
- * (base/conditions.h). It never stops a write. */
+ * (base/conditions.h). It never stops a write.
+ *
+ * Only a checkpoint frees a full member's log. If the next one does not fit, the log grows until
+ * the disk is full. That has a condition of its own, which holds long before the others. */
 #ifndef TN_REPLICA_FREE_SPACE_H
 #define TN_REPLICA_FREE_SPACE_H
+
+#include <stdbool.h>
 
 #include <tenure/types.h>
 
@@ -22,7 +27,11 @@
 struct tn__space_needs {
     uint64_t segment_bytes; /* of the WAL */
     uint64_t copy_bytes;    /* that a failed copy of a checkpoint still has to write, at least */
-    uint64_t witness_bytes; /* of values that a witness may still have to keep; 0: no witness */
+    uint64_t witness_bytes; /* of log that a witness may still have to keep; 0: no witness */
+    /* The largest next checkpoint of any group: as expected, and at most. */
+    uint64_t checkpoint_bytes;
+    uint64_t checkpoint_bytes_max;
+    uint64_t writing_bytes; /* that checkpoints take at most which are being saved or received */
 };
 
 /* Starts zeroed. */
@@ -32,9 +41,13 @@ struct tn__free_space {
      *   DISK_LOW    the next segment of the WAL would not fit
      *   DISK_SMALL  a witness would be low before its log reaches the bound (X5) */
     uint32_t condition;
-    uint64_t free_bytes;   /* as last measured */
-    uint64_t wanted_bytes; /* so many would be enough */
-    tn_time small_at;      /* the disk is small from then on; 0: there is enough space */
+    bool blocks_checkpoint;    /* the condition CHECKPOINT_SPACE: the next one would not fit */
+    uint64_t checkpoint_bytes; /* the expected size of that one */
+    uint64_t free_bytes;       /* as last measured */
+    uint64_t wanted_bytes;     /* with so many, `condition` is 0 */
+    uint64_t advised_bytes;    /* with so many, no condition holds, and none returns by itself */
+    tn_time small_at;          /* the disk is small from then on; 0: there is enough space */
+    tn_time blocks_at;         /* the same for `blocks_checkpoint` */
 };
 
 /* The free bytes that count for tn__free_space_update(), given the file system's free inodes. */

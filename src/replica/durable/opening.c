@@ -360,6 +360,9 @@ static int start_executor(struct tn__opening *opening, uint64_t committed,
     }
     int error = tn__replica_executor(executor, options);
     opening->has_state = error != TN_OK;
+    if (error == TN_OK && options->is_witness) {
+        tn__executor_reserve_position(*executor);
+    }
     error = error == TN_OK ? check_own_states(opening, *executor) : error;
     return error == TN_OK ? load_opened_machines(opening, *executor) : error;
 }

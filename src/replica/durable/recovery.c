@@ -93,12 +93,6 @@ struct tn__recovery_group *tn__recovery_group(struct tn__recovery *recovery, uin
     return recovery->groups[id];
 }
 
-uint64_t tn__recovery_bytes(const struct tn__recovery *recovery, uint32_t key, uint64_t slots)
-{
-    const struct tn__recovery_group *group = recovery->groups[key & TN_GROUP_ID_MAX];
-    return group->found_entries > 0 ? group->found_bytes / group->found_entries * slots : 0;
-}
-
 bool tn__recovery_is_empty(const struct tn__recovery_group *group)
 {
     bool has_lost = group->is_proven && group->recovered.damaged != 0; /* V4: a promise, too */
@@ -203,8 +197,6 @@ static int visit_record(void *context, const struct tn_log_record *record,
     struct tn__recovery_group *group = find_group_of_key(context, record->group, &error);
     for (uint32_t i = 0; group != NULL && i < record->entries_count && error == 0; i++) {
         group->highest = entries[i].slot > group->highest ? entries[i].slot : group->highest;
-        group->found_entries += 1;
-        group->found_bytes += entries[i].value.bytes;
         error = note_change(context, group, &entries[i]);
     }
     return error;

@@ -53,9 +53,7 @@ struct tn__recovery_group {
     uint32_t key;
     uint32_t next_key; /* it is being deleted; 0: no */
     struct tn_log_recovered recovered;
-    uint64_t highest;       /* the highest slot accepted */
-    uint64_t found_entries; /* in the log at the start, and the bytes of their values */
-    uint64_t found_bytes;
+    uint64_t highest;   /* the highest slot accepted */
     uint64_t unwritten; /* its last write, until that is durable and in the log's index */
     bool is_proven;     /* `recovered` was taken from the machine when the group was closed */
     bool is_restored;   /* it has begun with a checkpoint here, so its log may be empty */
@@ -112,8 +110,6 @@ int tn__recovery_find_restored(struct tn__recovery *recovery, const struct tn__f
 
 /* Of an id; made if there is none. NULL: no memory. */
 struct tn__recovery_group *tn__recovery_group(struct tn__recovery *recovery, uint32_t id);
-/* About how many bytes so many slots of the group have, by those that the start has found. */
-uint64_t tn__recovery_bytes(const struct tn__recovery *recovery, uint32_t key, uint64_t slots);
 /* Nothing of the group is known, but that it was deleted. False as well if it was open since the
  * start, and what it had is lost. */
 bool tn__recovery_is_empty(const struct tn__recovery_group *group);

@@ -18,12 +18,8 @@
 #include "base/numbers.h"
 #include "base/random.h"
 #include "log/log_forward.h"
-
-static struct tn__log_meter log_meter_of(const struct tn__replica_group *group)
-{
-    const struct tn__replica_world *world = &group->replica->world;
-    return (struct tn__log_meter){world->log_space, world->context, group->id};
-}
+#include "replica/durable/replica_space.h"
+#include "replica/durable/replica_witness.h"
 
 static struct tn__checkpoint_member checkpoint_member_of(const struct tn__replica_group *group)
 {
@@ -48,7 +44,7 @@ void tn__replica_look_at_checkpoint(struct tn__replica_group *group)
     tn_assert(group->executor != NULL && group->presence == TN__GROUP_HERE);
     struct tn__checkpoint_poll poll = {.now = replica->now,
                                        .random = replica->random,
-                                       .meter = log_meter_of(group),
+                                       .meter = tn__replica_log_meter(group),
                                        .member = checkpoint_member_of(group)};
     if (tn__executor_wants_checkpoint(group->executor, &poll)) {
         (void)tn__random_next(&replica->random);
@@ -67,7 +63,11 @@ void tn__replica_poll_checkpoints(struct tn__replica *replica)
 {
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         struct tn__replica_group *group = &replica->groups[replica->order[i]];
-        if (group->presence != TN__GROUP_HERE || group->executor == NULL || group->is_witnessed) {
+        if (group->presence != TN__GROUP_HERE || group->executor == NULL) {
+            continue;
+        }
+        if (group->is_witnessed) {
+            tn__replica_poll_witnessed(group);
             continue;
         }
         tn__replica_look_at_checkpoint(group);
@@ -151,7 +151,7 @@ int tn__replica_saved(struct tn__replica *replica, uint32_t group, tn_time now, 
 {
     struct tn__replica_group *here = enter(replica, group, now, random);
     tn_assert(here != NULL); /* the world ends savings before it removes a group */
-    const struct tn__log_meter meter = log_meter_of(here);
+    const struct tn__log_meter meter = tn__replica_log_meter(here);
     int error = tn__checkpoints_saved(&here->executor->checkpoints, &meter, replica->now);
     if (error == TN_OK) {
         tn__histogram_add(&replica->latencies.checkpoint,

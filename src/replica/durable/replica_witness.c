@@ -6,9 +6,8 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "base/random.h"
-
-/* The approximate overhead of one entry in the log, in addition to its value. */
-#define WITNESSED_ENTRY_BYTES 64U
+#include "log/log_stored.h"
+#include "replica/durable/replica_space.h"
 
 /* A position needs several writes and syncs. */
 #define POSITION_HANG_NS (5 * TN_SECOND)
@@ -34,14 +33,22 @@ void tn__replica_want_group(struct tn__replica *replica, uint32_t key)
     }
 }
 
-uint64_t tn__replica_witnessed_bytes(const struct tn__replica *replica)
+static struct tn__witnessed_space sum_witnessed_space(const struct tn__replica *replica)
 {
-    uint64_t bytes = 0;
+    struct tn__witnessed_space all = {0};
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         const struct tn__executor *executor = replica->groups[replica->order[i]].executor;
-        bytes += executor != NULL ? executor->positions.kept_bytes : 0;
+        if (executor != NULL) {
+            all.kept_bytes += executor->positions.space.kept_bytes;
+            all.found_bytes += executor->positions.space.found_bytes;
+        }
     }
-    return bytes;
+    return all;
+}
+
+uint64_t tn__replica_witnessed_bytes(const struct tn__replica *replica)
+{
+    return sum_witnessed_space(replica).kept_bytes;
 }
 
 /* The positions of many groups wait for one thread, so progress in any group counts. */
@@ -60,26 +67,52 @@ bool tn__replica_position_hangs(const struct tn__replica *replica)
     return is_storing && replica->now >= moved_at + POSITION_HANG_NS;
 }
 
-void tn__replica_witness_commit(struct tn__replica_group *group, const struct tn_log_entry *entries,
-                                uint32_t count)
+void tn__replica_witness_open(struct tn__replica_group *group, uint64_t committed)
+{
+    const struct tn__log_meter meter = tn__replica_log_meter(group);
+    tn__positions_open(&group->executor->positions, &meter, group->executor->passed, committed);
+}
+
+/* A committed slot whose write is not durable yet counts at a later call. */
+void tn__replica_witness_commit(struct tn__replica_group *group, uint64_t committed)
 {
     const struct tn__replica *replica = group->replica;
-    struct tn__positions *positions = &group->executor->positions;
-    for (uint32_t i = 0; i < count; i++) {
-        positions->kept_bytes += WITNESSED_ENTRY_BYTES + entries[i].value.bytes;
-    }
+    struct tn__executor *executor = group->executor;
+    const struct tn__log_meter meter = tn__replica_log_meter(group);
     const struct tn__log_position *newest = tn__log_position(group->log);
-    if (newest->slot > group->executor->passed) {
-        tn__positions_bound(positions, newest, tn__replica_witnessed_bytes(replica),
-                            replica->witness_bytes_max);
+    tn__positions_measure(&executor->positions, &meter,
+                          tn__smaller(committed, tn__pending_writes_stored(&executor->pending)));
+    if (newest->slot > executor->passed && executor->positions.space.kept_bytes > 0) {
+        tn__positions_bound(&executor->positions, newest, sum_witnessed_space(replica),
+                            replica->witness_bytes_max, !tn__replica_lacks_space(replica));
     }
+}
+
+/* The limit also holds for a group that commits nothing, because it is idle or the disk is full. */
+void tn__replica_poll_witnessed(struct tn__replica_group *group)
+{
+    struct tn__replica *replica = group->replica;
+    struct tn_log_status status;
+    if (replica->members.is_gone) {
+        return; /* its log machine may not have the role of a witness */
+    }
+    tn_log_status(group->log, replica->now, &status);
+    tn__replica_witness_commit(group, status.committed);
+    tn__replica_begin_position(group);
+    if (tn__positions_test_disk(&group->executor->positions, replica->now)) {
+        struct tn_log_event event = {.kind = TN_LOG_EVENT_RETAIN, .number = TN__LOG_RETAIN_ALL};
+        tn__replica_event(replica, group, &event);
+    }
+    tn__replica_follow(replica, group);
 }
 
 void tn__replica_allow_position(struct tn__replica_group *group)
 {
     struct tn_log_configurations known;
+    struct tn_log_status status;
     tn_log_configurations(group->log, &known);
-    tn__positions_allow(&group->executor->positions, tn__log_position(group->log), &known);
+    tn_log_status(group->log, group->replica->now, &status);
+    tn__positions_allow(&group->executor->positions, tn__log_position(group->log), &known, &status);
 }
 
 void tn__replica_begin_position(struct tn__replica_group *group)
@@ -115,11 +148,10 @@ void tn__replica_end_position(struct tn__replica_group *group)
     const struct tn__replica *replica = group->replica;
     const struct tn__replica_world *world = &replica->world;
     const struct tn__positions *positions = &group->executor->positions;
-    struct tn_log_status status;
-    tn_log_status(group->log, replica->now, &status);
+    const struct tn__log_meter meter = tn__replica_log_meter(group);
     group->release_at = TN_TIME_NEVER;
     tn__executor_ask(group->executor); /* request the next report first, so that none is missed */
-    if (!tn__executor_end_position(group->executor, status.committed, replica->now)) {
+    if (!tn__executor_end_position(group->executor, &meter, replica->now)) {
         return;
     }
     if (positions->error == TN_OK) {

@@ -23,10 +23,10 @@ static inline bool tn__replica_is_witness(const struct tn__replica *replica)
     return roster->witnesses != 0 && tn__roster_is_witness(roster, replica->frames.options.self);
 }
 
-/* The approximate size of the committed slots that this witness keeps, in bytes. */
+/* The disk space of the committed slots that this witness keeps, in bytes. */
 uint64_t tn__replica_witnessed_bytes(const struct tn__replica *replica);
 
-/* Does the disk hang at a position? A resting witness writes nothing else that would show it. */
+/* Does the disk hang at a position? No write of the WAL need show that. */
 bool tn__replica_position_hangs(const struct tn__replica *replica);
 
 /* ---- Shared by replica*.c -------------------------------------------------------------------- */
@@ -38,12 +38,15 @@ void tn__replica_show_roles(struct tn__replica_group *group);
  * TN_NO_GROUP. */
 void tn__replica_want_group(struct tn__replica *replica, uint32_t key);
 
-/* The remaining functions are for groups that this member only witnesses. The next three do not run
- * the log machine. */
-void tn__replica_witness_commit(struct tn__replica_group *group, const struct tn_log_entry *entries,
-                                uint32_t count);
+/* The remaining functions are for groups that this member only witnesses. The next four do not run
+ * the log machine. `committed` is the last slot that this machine has committed. */
+void tn__replica_witness_open(struct tn__replica_group *group, uint64_t committed);
+void tn__replica_witness_commit(struct tn__replica_group *group, uint64_t committed);
 void tn__replica_allow_position(struct tn__replica_group *group);
 void tn__replica_begin_position(struct tn__replica_group *group);
+
+/* Call this about twice a second. */
+void tn__replica_poll_witnessed(struct tn__replica_group *group);
 
 /* Call this when the executor has reported. If it has stored a position, the log up to it is
  * dropped. */

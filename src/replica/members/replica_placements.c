@@ -176,7 +176,7 @@ static void drop_witnessed(struct tn__replica_group *group, const struct tn_log_
                                                     .checksum = status->checksum,
                                                     .configurations = *known,
                                                     .is_safe = 1};
-        positions->is_urgent = true;
+        positions->urgency = TN_POSITION_NOW;
     }
     tn__replica_begin_position(group);
     tn__replica_follow(replica, group);

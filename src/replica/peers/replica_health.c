@@ -66,21 +66,6 @@ bool tn__replica_drops_writes(const struct tn__replica *replica)
     return drops;
 }
 
-void tn__replica_free_space(struct tn__replica *replica, uint64_t free_bytes,
-                            uint64_t segment_bytes, tn_time now)
-{
-    struct tn__space_needs needs = {.segment_bytes = segment_bytes};
-    for (uint32_t i = 0; i < replica->groups_count; i++) {
-        const struct tn__executor *executor = replica->groups[replica->order[i]].executor;
-        needs.copy_bytes += executor != NULL ? tn__transfer_failed_bytes(&executor->transfer) : 0;
-    }
-    if (tn__replica_is_witness(replica)) {
-        uint64_t bound = replica->witness_bytes_max;
-        needs.witness_bytes = bound - tn__smaller(bound, tn__replica_witnessed_bytes(replica));
-    }
-    tn__free_space_update(&replica->health.space, free_bytes, &needs, now);
-}
-
 static uint32_t update_replaying(const struct tn__replica *replica, uint32_t conditions)
 {
     return (conditions & ~(uint32_t)TN_TROUBLE_REPLAYING) |

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "base/numbers.h"
 #include "log/log_witness.h"
 #include "sim/judges/allowances.h"
 
@@ -32,15 +33,20 @@ static bool must_move_position(const struct tn__members_truth *truth, uint32_t g
 }
 
 /* The slot that a process has reached in a group: by execution, or as a witness by its position or
- * its log. */
+ * its log. X4: a resting witness that keeps no log has its newest position only in memory. */
 static uint64_t reached_by(const struct tn__members_truth *truth, uint32_t process, uint32_t group)
 {
     const struct tn__world *world = truth->world;
     const struct tn__executor *executor = world->processes[process].groups[group].executor;
-    if (executor->options.is_witness && !must_move_position(truth, group)) {
-        return tn__world_log_status(world, process, group).committed;
+    uint64_t executed = tn__executor_executed(executor);
+    if (!executor->options.is_witness) {
+        return executed;
     }
-    return tn__executor_executed(executor);
+    uint64_t committed = tn__world_log_status(world, process, group).committed;
+    bool rests = tn__log_resting(world->processes[process].groups[group].log) != 0;
+    bool waits = rests && committed == executed && executor->positions.urgency == TN_POSITION_LATER;
+    uint64_t known = waits ? executor->positions.next.slot : 0;
+    return tn__larger(known, must_move_position(truth, group) ? executed : committed);
 }
 
 static bool is_free_and_unled(const struct tn__world *world, uint32_t group)
