@@ -8,7 +8,8 @@
  * an adopting Prepare, and in a Promise that answers one. */
 #define TN__MESSAGE_ADOPTS 8U
 
-/* An adopting Prepare, and its answer: the second round that confirms the end of a lock (H12). */
+/* A repeated Prepare, and its answer. It confirms the end of a lock (H12), or that the acceptor has
+ * got the Accept of a stretched attempt (Q7). */
 #define TN__MESSAGE_CONFIRMS 16U
 
 #endif

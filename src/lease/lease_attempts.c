@@ -210,6 +210,8 @@ static void wait_for_answers(struct tn__lease_turn *turn, uint32_t table,
     }
     tn_time votes_from = restart_waits_end(turn, table, contender);
     wake = turn->now < votes_from ? tn__smaller(wake, votes_from) : wake;
+    tn_time fallback_at = tn__lease_fallback_at(place, contender); /* Q7 */
+    wake = turn->now < fallback_at ? tn__smaller(wake, fallback_at) : wake;
     tn__lease_table_place(place, contender, TN__CONTENDER_WORKING,
                           tn__smaller(wake, contender->proposer.attempt_deadline));
 }
@@ -236,6 +238,28 @@ static tn_time stated_time(const struct tn__lease_turn *turn, uint32_t table,
         turn, table, tn__larger(contender->proposer.attempt_deadline, turn->now + chosen));
 }
 
+static void send_prepare(struct tn__lease_turn *turn, uint32_t table,
+                         const struct tn__lease_contender *contender, tn_member_set to,
+                         uint64_t after)
+{
+    tn_assert(contender->proposer.phase != TN__LEASE_IDLE);
+    tn_assert(to != 0);
+    struct tn_message *message = tn__lease_send(turn, table, contender->name, TN_MESSAGE_PREPARE,
+                                                to, contender->proposer.ballot);
+    message->configuration = contender->proposer.version; /* J3 */
+    message->lease = contender->proposer.heir_of;         /* H4 */
+    message->durations = tn__lease_table_at(turn->lease, table)->durations;
+    message->remaining = stated_time(turn, table, contender);
+    message->priority = tn__lease_turns_priority(contender);
+    message->flags = contender->proposer.phase == TN__LEASE_ACCEPTING ? TN__MESSAGE_CONFIRMS : 0;
+    if (tn__lease_is_adopting(&contender->proposer)) { /* H12 */
+        message->token = contender->lock.tag;
+        message->flags = TN__MESSAGE_ADOPTS |
+                         (tn__lease_confirms_end(&contender->proposer) ? TN__MESSAGE_CONFIRMS : 0);
+    }
+    message->after = after;
+}
+
 static void send_accept(struct tn__lease_turn *turn, uint32_t table,
                         const struct tn__lease_contender *contender, tn_member_set to,
                         uint64_t after)
@@ -251,27 +275,23 @@ static void send_accept(struct tn__lease_turn *turn, uint32_t table,
     message->flags = tn__lease_is_adopting(proposer) ? TN__MESSAGE_ADOPTS : 0;
     message->flags |= message->token != 0 && proposer->weak_promise == 0 ? TN_MESSAGE_FENCED : 0;
     message->after = after;
+    if (contender->is_stretched != 0 &&
+        turn->now >= tn__lease_fallback_at(tn__lease_table_at(turn->lease, table), contender)) {
+        send_prepare(turn, table, contender, to, after); /* Q7 */
+    }
 }
 
-static void send_prepare(struct tn__lease_turn *turn, uint32_t table,
-                         const struct tn__lease_contender *contender, tn_member_set to,
-                         uint64_t after)
+/* Q7. The members that have accepted get the shorter time, too, so that no failover waits for them.
+ * Returns false if the attempt goes on as it is. */
+static bool try_usual_time(struct tn__lease_turn *turn, uint32_t table,
+                           struct tn__lease_contender *contender, bool is_overdue)
 {
-    tn_assert(contender->proposer.phase == TN__LEASE_PREPARING);
-    tn_assert(to != 0);
-    struct tn_message *message = tn__lease_send(turn, table, contender->name, TN_MESSAGE_PREPARE,
-                                                to, contender->proposer.ballot);
-    message->configuration = contender->proposer.version; /* J3 */
-    message->lease = contender->proposer.heir_of;         /* H4 */
-    message->durations = tn__lease_table_at(turn->lease, table)->durations;
-    message->remaining = stated_time(turn, table, contender);
-    message->priority = tn__lease_turns_priority(contender);
-    if (tn__lease_is_adopting(&contender->proposer)) { /* H12 */
-        message->token = contender->lock.tag;
-        message->flags = TN__MESSAGE_ADOPTS |
-                         (tn__lease_confirms_end(&contender->proposer) ? TN__MESSAGE_CONFIRMS : 0);
+    if (!tn__lease_fall_back(turn, table, contender, is_overdue)) {
+        return false;
     }
-    message->after = after;
+    send_accept(turn, table, contender, contender->proposer.voters, 0);
+    wait_for_answers(turn, table, contender, 0);
+    return true;
 }
 
 void tn__lease_attempt_start(struct tn__lease_turn *turn, uint32_t table,
@@ -299,6 +319,7 @@ void tn__lease_attempt_start(struct tn__lease_turn *turn, uint32_t table,
     tn__lease_proposer_start(proposer, ballot, &lease->change.newest, turn->now,
                              tn__lease_choose_time(turn, table, contender)); /* P1 */
     proposer->weak_promise = 0;
+    contender->withheld = 0;
     if (!tn_ballot_is_none(contender->heir_of)) {
         tn__lease_proposer_inherit(proposer, contender->heir_of);
     }
@@ -482,6 +503,24 @@ static void count_answer(struct tn__lease_turn *turn, const struct tn_message *m
     }
 }
 
+/* Q7. After the first withheld vote, the silent members get one repetition interval. */
+static void note_withheld(struct tn__lease_turn *turn, const struct tn_message *message,
+                          struct tn__lease_contender *contender)
+{
+    const struct tn__lease_proposer *proposer = &contender->proposer;
+    if (contender->is_stretched == 0 || proposer->phase != TN__LEASE_ACCEPTING ||
+        message->kind != TN_MESSAGE_PROMISE || (message->flags & TN__MESSAGE_CONFIRMS) == 0 ||
+        !tn_ballot_equal(message->ballot, proposer->ballot) ||
+        tn_ballot_equal(message->lease, proposer->ballot)) {
+        return;
+    }
+    if (contender->withheld == 0 && contender->resends != 0 &&
+        turn->now < proposer->attempt_deadline) {
+        wait_for_answers(turn, message->table, contender, 0);
+    }
+    contender->withheld |= (uint16_t)tn__member_bit(turn->event->from);
+}
+
 void tn__lease_on_answer(struct tn__lease_turn *turn, const struct tn_message *message)
 {
     struct tn_lease *lease = turn->lease;
@@ -518,7 +557,9 @@ void tn__lease_on_answer(struct tn__lease_turn *turn, const struct tn_message *m
         end_refused(turn, message->table, contender);
         return;
     }
+    note_withheld(turn, message, contender);
     count_answer(turn, message, contender, &answer, names_lease);
+    (void)try_usual_time(turn, message->table, contender, false);
 }
 
 /* ---- Giving up ------------------------------------------------------------------------------ */
@@ -684,6 +725,9 @@ static void work_due(struct tn__lease_turn *turn, uint32_t table,
         tn__lease_attempt_abandon(turn, table,
                                   contender); /* J2: the others have moved on, or will */
         tn__lease_attempt_start(turn, table, contender);
+        return;
+    }
+    if (try_usual_time(turn, table, contender, true)) {
         return;
     }
     tn_member_set all = proposer->voters;

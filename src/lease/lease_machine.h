@@ -159,6 +159,15 @@ uint32_t tn__lease_add_name(struct tn__lease_turn *turn, struct tn__lease_table 
 tn_time tn__lease_choose_time(const struct tn__lease_turn *turn, uint32_t table,
                               struct tn__lease_contender *contender);
 
+/* Q7: the earliest time at which the attempt may fall back to the usual lease time. */
+tn_time tn__lease_fallback_at(const struct tn__lease_table *table,
+                              const struct tn__lease_contender *contender);
+
+/* Q7: give a stretched attempt the usual time if too many acceptors withhold their votes.
+ * `is_overdue`: the silent members have had their time. True: the caller must send Accept again. */
+bool tn__lease_fall_back(const struct tn__lease_turn *turn, uint32_t table,
+                         struct tn__lease_contender *contender, bool is_overdue);
+
 /* Q6: the lease time of the contender's latest attempt. */
 tn_time tn__lease_chosen_time(const struct tn__lease_table *table,
                               const struct tn__lease_contender *contender);

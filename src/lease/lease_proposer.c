@@ -52,6 +52,15 @@ void tn__lease_proposer_inherit(struct tn__lease_proposer *proposer, struct tn_b
     proposer->heir_of = heir_of;
 }
 
+void tn__lease_proposer_shorten(struct tn__lease_proposer *proposer, tn_time deadline)
+{
+    tn_assert(proposer->phase == TN__LEASE_ACCEPTING);
+    deadline = deadline > proposer->lease_deadline ? deadline : proposer->lease_deadline; /* Q4 */
+    if (deadline < proposer->attempt_deadline) { /* Q7: earlier votes cover no later time */
+        proposer->attempt_deadline = deadline;
+    }
+}
+
 void tn__lease_proposer_abandon(struct tn__lease_proposer *proposer)
 {
     /* P5: idle, keeping any lease still held. */

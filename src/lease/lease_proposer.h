@@ -119,6 +119,10 @@ enum tn__lease_outcome tn__lease_proposer_accepted(struct tn__lease_proposer *pr
 enum tn__lease_outcome tn__lease_proposer_refused(struct tn__lease_proposer *proposer,
                                                   const struct tn__lease_answer *answer);
 
+/* Q7: lower t_d of the attempt to `deadline`, but not below the end of the lease held (Q4). Call
+ * this before an Accept leaves that states the shorter time. */
+void tn__lease_proposer_shorten(struct tn__lease_proposer *proposer, tn_time deadline);
+
 /* P5: give the attempt up, keep what is held. */
 void tn__lease_proposer_abandon(struct tn__lease_proposer *proposer);
 

@@ -123,8 +123,9 @@ struct tn__lease_contender {
     uint8_t serves_locks;               /* H10, 1: a request has stated a tag */
     uint8_t failed_yields; /* H3: yields in a row to a member that was in `unproven` already */
     uint16_t unproven;     /* H3: the members that have not kept the name after its last yield */
+    uint16_t withheld;     /* Q7: the members that have got its Accept, and have not answered it */
     uint8_t is_stretched;  /* Q6, 1: its latest attempt is */
-    uint8_t reserved[1];
+    uint8_t reserved[7];
 };
 
 /* H1, H5: the node does not want the name any more, but others have competed for it. The contender

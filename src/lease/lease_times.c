@@ -5,6 +5,7 @@
 #include "base/numbers.h"
 #include "base/random.h"
 #include "lease/lease_machine.h"
+#include "lease/quorum.h"
 
 /*
  * Adapt one of the acceptor's waiting periods, so that it outlasts a lease of the duration
@@ -101,6 +102,60 @@ tn_time tn__lease_viewed_time(const struct tn_lease *lease, const struct tn_leas
     bool is_long = view->node != 0 && tn__lease_table_name(table, slot)->is_long != 0;
     tn_time used = table->options.proposer_ns;
     return is_long ? tn__lease_stretched_ns(used) : used;
+}
+
+bool tn__lease_is_stretched(const struct tn_lease *lease, const struct tn_notice *notice)
+{
+    const struct tn__lease_table *table = tn__lease_table_at(lease, notice->table);
+    uint32_t slot =
+        tn__lease_table_find(table, tn__lease_table_key(table, notice->name, notice->name_bytes));
+    const struct tn__lease_contender *contender =
+        slot != TN__SLOT_NONE ? tn__lease_table_contender(table, tn__lease_table_name(table, slot))
+                              : NULL;
+    return contender != NULL && contender->proposer.lease_deadline != 0 &&
+           contender->is_stretched != 0;
+}
+
+tn_time tn__lease_fallback_at(const struct tn__lease_table *table,
+                              const struct tn__lease_contender *contender)
+{
+    const struct tn__lease_proposer *proposer = &contender->proposer;
+    tn_time used = table->options.proposer_ns;
+    if (proposer->lease_deadline != 0) {
+        return proposer->lease_deadline - tn__smaller(proposer->lease_deadline, used);
+    }
+    /* No lease is at stake, and a usual one might lapse at once. So the writes get a lease time. */
+    return contender->is_stretched != 0
+               ? proposer->attempt_deadline - (tn__lease_stretched_ns(used) - used)
+               : 0;
+}
+
+bool tn__lease_fall_back(const struct tn__lease_turn *turn, uint32_t table,
+                         struct tn__lease_contender *contender, bool is_overdue)
+{
+    const struct tn_lease *lease = turn->lease;
+    const struct tn__lease_table *names = tn__lease_table_at(lease, table);
+    struct tn__lease_proposer *proposer = &contender->proposer;
+    tn_member_set withheld = contender->withheld & ~(tn_member_set)proposer->accepted;
+    if (proposer->phase != TN__LEASE_ACCEPTING || contender->is_stretched == 0 || withheld == 0 ||
+        turn->now < tn__lease_fallback_at(names, contender) ||
+        turn->now >= proposer->attempt_deadline) {
+        return false;
+    }
+    tn_member_set answered = withheld | proposer->accepted;
+    tn_member_set lost = withheld | proposer->refused;
+    for (tn_member_set left = proposer->voters & ~answered; left != 0; left &= left - 1) {
+        uint32_t member = (uint32_t)__builtin_ctz(left);
+        bool is_connected = member == lease->self || lease->round_trips->to[member].samples_count;
+        lost |= is_overdue || !is_connected ? tn__member_bit(member) : 0;
+    }
+    if (!tn__quorum_reached(answered, proposer->voters) ||
+        !tn__quorum_ruled_out(lost, proposer->voters)) {
+        return false;
+    }
+    tn__lease_proposer_shorten(proposer, turn->now + tn__lease_table_attempt_ns(names, turn->now));
+    contender->is_stretched = 0;
+    return true;
 }
 
 tn_time tn__lease_chosen_time(const struct tn__lease_table *table,

@@ -16,6 +16,12 @@
  *     its present lease. So a holder never loses time that it was granted. Also, a lease held
  *     for a client can move between nodes (H4). The receiving node refuses such a lease if the
  *     remaining time exceeds its own lease time.
+ * Q7  An acceptor that can't store a longer restart wait *withholds* its vote (Q2). So the Accept
+ *     of a stretched attempt is followed by a copy of its Prepare, with TN__MESSAGE_CONFIRMS. A
+ *     Promise for that copy shows a withheld vote, unless it reports the attempt's lease. If the
+ *     attempt can't win without such votes, the proposer lowers t_d to one usual time from now.
+ *     Only then does it repeat Accept, with that time and the same ballot. Each Accept of the
+ *     attempt still covers t_d, so the votes for both count, in any order.
  *
  * Messages carry lease times only after tn__lease_name_times(). Without that call, or with a peer
  * that sends no lease times, all members must configure equal durations. The connection handshake
@@ -49,6 +55,9 @@ void tn__lease_allow_stretching(struct tn_lease *lease, tn__stretch_filter *may_
 
 /* Q6: this process has not run for `pause_ns`, until `now`. */
 void tn__lease_note_pause(struct tn_lease *lease, tn_time pause_ns, tn_time now);
+
+/* Q6: does this node hold the name of the notice, and is its latest attempt for it stretched? */
+bool tn__lease_is_stretched(const struct tn_lease *lease, const struct tn_notice *notice);
 
 /* Q6: the whole time of the lease in this view, as far as this node can know it. */
 tn_time tn__lease_viewed_time(const struct tn_lease *lease, const struct tn_lease_view *view);

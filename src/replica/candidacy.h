@@ -13,8 +13,12 @@ enum tn__unfit tn__replica_why_not_lead(const struct tn__replica_group *group, b
 /* What follows from a disk that hangs, in a group with a leader lease. */
 enum tn__stall_verdict tn__replica_stall_verdict(const struct tn__replica_group *group, bool owns);
 
-/* Do this member's links explain a lost lease, while the other voters are a much quicker majority?
- * A pause of this process makes its links seem late, and explains the loss by itself. */
+/* Q6: could another member lead the group with the usual lease time, and without this one? This
+ * applies the reasons above to the others, as far as their reports show them. */
+bool tn__replica_has_better_leader(const struct tn__replica_group *group);
+
+/* Do this member's links explain a lost lease, while the other voters are a much quicker or nearer
+ * majority? A pause of this process makes its links seem late, and explains the loss by itself. */
 bool tn__replica_is_outpaced(const struct tn__replica_group *group);
 
 #endif

@@ -138,6 +138,9 @@ struct tn__replica_world {
                     tn_time waits_ns);
     /* S4: this member gives way to `successor`. Cause 0: it has kept up again. May be NULL. */
     void (*gives_way)(void *context, uint32_t group, enum tn__unfit cause, tn_node_id successor);
+    /* Q6: this member's lease of the group has `stretched_ns` in place of `lease_ns`. 0: that has
+     * ended, or the tenure has. May be NULL. */
+    void (*stretches)(void *context, uint32_t group, tn_time lease_ns, tn_time stretched_ns);
     /* S4, at each check: `ahead` executes faster than this member; 0: no longer. May be NULL. */
     void (*lags)(void *context, uint32_t group, tn_node_id ahead);
     /* G7: `member` has stated other settings. 0: the log has, and they count. May be NULL. */
@@ -316,6 +319,7 @@ struct tn__replica_group {
     struct tn__comparison comparison;
     struct tn__placement placement; /* resolved, when the placements were last current */
     enum tn__group_part part;
+    bool is_stretched; /* Q6: as the world was last told */
     bool is_disputed;  /* G7: the last comparison of settings holds up changes of members */
     bool is_unsettled; /* at the last poll, a change was under way or the quorum was lost */
     struct tn__reported_group reported; /* its state in this member's last group report */
@@ -850,6 +854,8 @@ void tn__replica_do_levels(struct tn__replica *replica, bool coordinates);
 /* replica_times.c (Q5): the start; a member is connected, or the members have changed. */
 void tn__replica_begin_times(struct tn__replica *replica);
 void tn__replica_follow_times(struct tn__replica *replica);
+/* Q6: this member has won, renewed or lost the lease of the group. */
+void tn__replica_follow_stretch(struct tn__replica_group *group, const struct tn_notice *notice);
 
 /* replica_crash.c (N4): give the groups the members in replica->left. */
 void tn__replica_show_left(struct tn__replica *replica);

@@ -459,7 +459,8 @@ void tn__replica_look_at_tenure(struct tn__replica_group *group)
 }
 
 /* The log machine has got a tenure, a longer one, or none any more. */
-static void follow_tenure(struct tn__replica_group *group, const struct tn_log_event *event)
+static void follow_tenure(struct tn__replica_group *group, const struct tn_log_event *event,
+                          const struct tn_notice *notice)
 {
     struct tn__replica *replica = group->replica;
     bool is_new = event->deadline != 0 && event->token != group->token;
@@ -467,6 +468,7 @@ static void follow_tenure(struct tn__replica_group *group, const struct tn_log_e
     if (replica->world.tenure != NULL) {
         replica->world.tenure(replica->world.context, group->id, group->token, event->deadline);
     }
+    tn__replica_follow_stretch(group, notice);
     if (group->executor == NULL) {
         return;
     }
@@ -554,6 +556,6 @@ void tn__replica_lead(struct tn__replica *replica, const struct tn_notice *notic
     event.random = tn__random_next(&replica->random);
     tn__replica_step(replica, group, &event);
     if (event.kind == TN_LOG_EVENT_TENURE) {
-        follow_tenure(group, &event);
+        follow_tenure(group, &event, notice);
     }
 }

@@ -12,6 +12,8 @@
 #include "base/feature_level.h"
 #include "base/numbers.h"
 #include "base/random.h"
+#include "lease/lease_machine.h"
+#include "replica/candidacy.h"
 #include "sim/judges/lease_judge.h"
 #include "support/judged_world.h"
 
@@ -29,8 +31,12 @@ struct ping {
 };
 
 static struct {
-    tn_member_set far; /* the links of these members are long */
-    bool pauses;       /* each member stands for 450 ms, and then runs for about 100 ms */
+    tn_member_set far;     /* the links of these members are long */
+    tn_member_set pausing; /* each of these stands for `pause_ns`, and then runs for about 100 ms */
+    tn_time pause_ns;
+    bool are_in_step;      /* they run for exactly 100 ms, at the same times */
+    tn_member_set hanging; /* no write of these members ends */
+    uint32_t stretch_reports;
     uint64_t random;
     tn_time switch_at[NODES];
     struct ping pings[NODES][NODES];
@@ -46,6 +52,17 @@ static void on_frame(void *context, struct tn__world_frame *frame)
 {
     (void)context;
     tn__world_plan_frame(world, frame, world->now + delay_of(frame->from, frame->to));
+}
+
+static tn_time when(void *context, uint32_t process, enum tn__world_job job, tn_time due,
+                    struct tn__sim_disk_plan *plan)
+{
+    (void)context;
+    (void)plan;
+    if (job != TN_JOB_WRITE && job != TN_JOB_RECORD) {
+        return due;
+    }
+    return (net.hanging >> process & 1U) != 0 ? TN_TIME_NEVER : due + 2 * TN_MILLISECOND;
 }
 
 static void advance_ping(uint32_t from, uint32_t to)
@@ -69,19 +86,23 @@ static void pause_or_resume(uint32_t process)
 {
     if (tn__world_runs(world, process)) {
         tn__world_pause(world, process);
-        net.switch_at[process] = world->now + 450 * TN_MILLISECOND;
+        net.switch_at[process] = world->now + net.pause_ns;
     } else {
         tn__world_resume(world, process, true);
-        net.switch_at[process] =
-            world->now + (50 + tn__random_below(&net.random, 100)) * TN_MILLISECOND;
+        uint64_t run_ms = net.are_in_step ? 100 : 50 + tn__random_below(&net.random, 100);
+        net.switch_at[process] = world->now + run_ms * TN_MILLISECOND;
     }
 }
 
 static void run(tn_time span)
 {
     for (tn_time end = world->now + span; world->now < end; judged_run(STEP_NS)) {
+        if (world->options.changes != 0) {
+            tn__world_keep_connections(world);
+        }
         for (uint32_t i = 0; i < NODES; i++) {
-            if (net.pauses && world->now >= net.switch_at[i]) {
+            bool switches = (net.pausing >> i & 1U) != 0 || world->processes[i].is_paused;
+            if (switches && world->now >= net.switch_at[i]) {
                 pause_or_resume(i);
             }
             advance_ping(i, (i + 1) % NODES);
@@ -90,23 +111,48 @@ static void run(tn_time span)
     }
 }
 
-static void begin(uint64_t seed, tn_member_set far, uint32_t level)
+static void freeze(uint32_t process)
 {
-    const struct tn__world_options options = {
-        .seed = seed,
-        .nodes_count = NODES,
-        .groups_count = 1,
-        .once_max = 30,
-        .level = level,
-        .modes = {TN_LOG_MODE_LEASED},
-        .lease = {.tables_count = 1, .tables = {{.proposer_ns = LEASE}}}};
+    tn__world_pause(world, process);
+    net.switch_at[process] = TN_TIME_NEVER;
+}
+
+static void begin_world(struct tn__world_options options, tn_member_set far)
+{
+    options.nodes_count = NODES;
+    options.once_max = 30;
+    options.modes[0] = TN_LOG_MODE_LEASED;
+    options.lease.tables_count = 1;
+    options.lease.tables[0].proposer_ns = LEASE;
     memset(&net, 0, sizeof(net));
     net.far = far;
-    net.random = seed;
+    net.random = options.seed;
+    net.pause_ns = 450 * TN_MILLISECOND;
     judged_begin(&options, on_frame);
+    world->hooks.when = when;
     leases = tn__lease_judge_new(world);
     judged_start();
     run(15 * LEASE);
+}
+
+static void begin(uint64_t seed, tn_member_set far, uint32_t level)
+{
+    begin_world((struct tn__world_options){.seed = seed, .groups_count = 1, .level = level}, far);
+}
+
+/* The witnesses are the last members. `founders` places the group on some members. */
+static void begin_with_roster(uint32_t witnesses, const char *founders)
+{
+    struct tn__world_options options = {.seed = 1,
+                                        .groups_count = 2,
+                                        .modes = {[1] = TN_LOG_MODE_FREE},
+                                        .changes = 1,
+                                        .level = TN_FEATURE_LEVEL,
+                                        .has_witnesses = 1,
+                                        .witnesses_count = witnesses,
+                                        .moves_groups = founders[0] != '\0'};
+    memcpy(options.founders[0], founders, strlen(founders));
+    begin_world(options, 0);
 }
 
 static int end(void **state)
@@ -146,10 +192,11 @@ static uint64_t put(uint32_t process)
 static void expect_failover_within(tn_time span)
 {
     uint32_t former = owner();
-    tn__world_pause(world, former);
+    freeze(former);
     run(span);
     assert_true(owner() != former && owner() != TN_WORLD_NONE);
     tn__world_resume(world, former, true);
+    net.switch_at[former] = 0;
 }
 
 /* All members are near again, but the lease is still stretched. */
@@ -157,7 +204,7 @@ static void begin_stretched(void)
 {
     begin(1, ALL, TN_FEATURE_LEVEL);
     net.far = 0;
-    run(5 * LEASE);
+    run(2 * LEASE);
     assert_in_range(time_left(), 3 * LEASE, 4 * LEASE);
 }
 
@@ -181,11 +228,12 @@ static void Q6_members_that_pause_keep_a_leader(void **state)
 {
     uint64_t lapses = 0;
     tn_time longest_gap = 0;
-    for (uint64_t seed = 1; seed <= 20; seed++) {
+    for (uint64_t seed = 1; seed <= 22; seed++) {
         begin(seed, 0, TN_FEATURE_LEVEL);
         uint64_t before = tenures();
         tn_time led_at = world->now;
-        net.pauses = true;
+        net.pausing = ALL;
+        net.are_in_step = seed > 20;
         for (tn_time until = world->now + 120 * LEASE; world->now < until; run(STEP_NS)) {
             led_at = owner() != TN_WORLD_NONE && owner() == judged_leader() ? world->now : led_at;
             longest_gap = tn__larger(longest_gap, world->now - led_at);
@@ -197,6 +245,218 @@ static void Q6_members_that_pause_keep_a_leader(void **state)
                   (unsigned)(longest_gap / TN_MILLISECOND));
     assert_in_range(lapses, 0, 2);
     assert_in_range(longest_gap, 0, 4 * LEASE);
+}
+
+/* Let time pass, and return the most time that the lease of this process has had left. */
+static tn_time longest_lease_of(uint32_t process, tn_time span)
+{
+    tn_time longest = 0;
+    for (tn_time until = world->now + span; world->now < until; run(STEP_NS)) {
+        longest = tn__larger(longest, owner() == process ? time_left() : 0);
+    }
+    return longest;
+}
+
+static void Q6_a_leader_that_stutters_alone_is_replaced_at_its_first_stall(void **state)
+{
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        begin(seed, 0, TN_FEATURE_LEVEL);
+        uint32_t sick = owner();
+        net.pausing = 1U << sick;
+        assert_in_range(longest_lease_of(sick, 6 * LEASE), 1, LEASE);
+        net.pause_ns = LEASE / 2 * 3;
+        run(2 * LEASE);
+        assert_true(owner() != sick && owner() != TN_WORLD_NONE);
+        end(state);
+    }
+}
+
+static void Q6_a_stretch_ends_when_only_the_leader_stays_sick(void **state)
+{
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        begin(seed, 0, TN_FEATURE_LEVEL);
+        net.pausing = ALL;
+        run(10 * LEASE);
+        uint32_t sick = owner();
+        assert_true(time_left() > LEASE);
+        net.pausing = 1U << sick;
+        net.pause_ns = LEASE / 2 * 3;
+        run(14 * LEASE);
+        assert_true(owner() != sick && owner() != TN_WORLD_NONE);
+        end(state);
+    }
+}
+
+static void Q6_a_leader_that_the_others_need_stretches_its_lease(void **state)
+{
+    for (uint32_t fault = 0; fault < 3; fault++) {
+        begin(1, 0, TN_FEATURE_LEVEL);
+        uint32_t sick = owner();
+        uint32_t other = (sick + 1) % NODES;
+        uint64_t before = tenures();
+        if (fault == 0) {
+            tn__world_crash(world, other, TN_SIM_DISK_LOSE_ALL, 0);
+            assert_true(tn__world_end_connection(world, sick, other));
+        } else if (fault == 1) {
+            freeze(other);
+        } else {
+            net.far = 1U << other;
+        }
+        net.pausing = 1U << sick;
+        run(6 * LEASE);
+        net.pause_ns = LEASE / 2 * 3;
+        run(10 * LEASE);
+        assert_true(owner() == sick && tenures() == before);
+        end(state);
+    }
+}
+
+static void Q6_a_better_leader_is_a_full_voter_of_the_group(void **state)
+{
+    static const struct {
+        uint32_t witnesses;
+        const char *founders;
+        bool is_stretched;
+    } rows[] = {{0, "", false}, {1, "", false}, {0, "a,b", true}, {1, "a,b,c", false}};
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        begin_with_roster(rows[i].witnesses, rows[i].founders);
+        uint32_t sick = owner();
+        net.pausing = 1U << sick;
+        assert_int_equal(longest_lease_of(sick, 6 * LEASE) > LEASE, rows[i].is_stretched);
+        if (rows[i].witnesses != 0) { /* the other server halts, so only the witness is left */
+            net.pausing = 0;
+            run(LEASE);
+            struct tn__replica *replica = world->processes[sick].replica;
+            assert_true(tn__replica_has_better_leader(tn__world_here(world, sick, 0)));
+            replica->health.reported[1 - sick] |= TN_TROUBLE_HALTED;
+            assert_false(tn__replica_has_better_leader(tn__world_here(world, sick, 0)));
+        }
+        end(state);
+    }
+}
+
+static void Q6_a_start_is_no_pause(void **state)
+{
+    begin(1, 0, TN_FEATURE_LEVEL);
+    uint32_t follower = (owner() + 1) % NODES;
+    tn__world_crash(world, follower, TN_SIM_DISK_LOSE_ALL, 0);
+    assert_int_equal(tn__world_start(world, follower), TN_OK);
+    run(LEASE / 2 * 3);
+    assert_true(tn__replica_has_better_leader(tn__world_here(world, owner(), 0)));
+    end(state);
+}
+
+static void note_stretch(void *context, uint32_t group, tn_time lease_ns, tn_time stretched_ns)
+{
+    (void)context;
+    assert_true(group == 0 && lease_ns == LEASE);
+    assert_int_equal(stretched_ns, net.stretch_reports++ % 2 == 0 ? 4 * LEASE : 0);
+}
+
+static void Q6_the_world_learns_of_the_begin_and_the_end_of_a_stretch(void **state)
+{
+    begin(1, 0, TN_FEATURE_LEVEL);
+    world->processes[owner()].replica->world.stretches = note_stretch;
+    net.pausing = ALL & ~(1U << owner());
+    net.are_in_step = true;
+    run(20 * LEASE);
+    assert_int_equal(net.stretch_reports, 1);
+    net.pausing = 0;
+    run(12 * LEASE);
+    assert_int_equal(net.stretch_reports, 2);
+    assert_in_range(time_left(), 1, LEASE);
+    end(state);
+}
+
+static void Q6_a_leader_that_is_distant_alone_leaves_the_lead_to_the_others(void **state)
+{
+    begin(1, 0, TN_FEATURE_LEVEL);
+    uint32_t distant = owner();
+    net.far = 1U << distant;
+    assert_in_range(longest_lease_of(distant, 8 * LEASE), 1, LEASE);
+    uint64_t before = tenures();
+    run(20 * LEASE);
+    assert_true(owner() != distant && owner() != TN_WORLD_NONE && tenures() == before);
+    end(state);
+}
+
+/* The disks of all members hang, or those of the followers, or of one beside one that is down. */
+static void Q7_a_stretch_that_is_not_stored_leaves_the_usual_lease(void **state)
+{
+    for (uint64_t seed = 0; seed < 12; seed++) {
+        begin(seed + 1, 0, TN_FEATURE_LEVEL);
+        uint32_t leader = owner();
+        uint64_t before = tenures();
+        net.hanging = seed % 3 == 0 ? ALL : ALL & ~(1U << leader);
+        if (seed % 3 == 2) {
+            tn__world_crash(world, (leader + 1) % NODES, TN_SIM_DISK_LOSE_ALL, 0);
+            assert_true(tn__world_end_connection(world, leader, (leader + 1) % NODES));
+        }
+        net.pausing = ALL & ~(1U << leader);
+        net.are_in_step = true;
+        assert_in_range(longest_lease_of(leader, 10 * LEASE), 1, LEASE);
+        net.pausing = 0;
+        run(5 * LEASE);
+        assert_true(owner() == leader && tenures() == before);
+        assert_true(tn__lease_table_at(world->processes[leader].lease, 0)->stretched_end != 0);
+        end(state);
+    }
+}
+
+static void Q7_a_new_owner_waits_for_the_writes_and_then_falls_back(void **state)
+{
+    for (uint32_t hangs = 0; hangs <= 1; hangs++) {
+        begin(1, 0, TN_FEATURE_LEVEL);
+        uint32_t former = owner();
+        freeze(former);
+        net.hanging = hangs != 0 ? ALL : 0;
+        for (uint32_t i = 0; i < 2 * NODES; i++) { /* the others find each other late */
+            uint32_t from = i % NODES;
+            if (from != former) {
+                tn__world_round_trip(world, from, NODES - from - former, LEASE / 2);
+                tn__world_round_trip(world, from, former, LEASE / 2);
+            }
+        }
+        for (tn_time until = world->now + 5 * LEASE;
+             world->now < until && (owner() == former || owner() == TN_WORLD_NONE);) {
+            run(STEP_NS);
+        }
+        assert_int_not_equal(owner(), former);
+        assert_int_equal(time_left() > LEASE, hangs == 0);
+        end(state);
+    }
+}
+
+static void Q7_one_disk_that_hangs_prevents_no_stretch(void **state)
+{
+    for (uint32_t i = 0; i < NODES; i++) {
+        begin(1, 0, TN_FEATURE_LEVEL);
+        net.hanging = 1U << i;
+        net.far = ALL;
+        run(15 * LEASE);
+        uint64_t before = tenures();
+        run(15 * LEASE);
+        assert_true(time_left() > LEASE && tenures() == before);
+        end(state);
+    }
+}
+
+/* The other server has stored the longer wait, and freezes. The witness can't store it. */
+static void Q7_a_stretched_lease_falls_back_before_it_ends(void **state)
+{
+    begin_with_roster(1, "");
+    uint32_t leader = owner();
+    uint64_t before = tenures();
+    net.hanging = 1U << 2;
+    net.pausing = ALL & ~(1U << leader);
+    net.are_in_step = true;
+    run(8 * LEASE);
+    assert_true(time_left() > LEASE);
+    net.pausing = 0;
+    freeze(1 - leader);
+    run(10 * LEASE);
+    assert_true(owner() == leader && tenures() == before);
+    end(state);
 }
 
 static void Q6_Q4_the_lease_shrinks_and_no_deadline_falls(void **state)
@@ -259,7 +519,7 @@ static void Q2_acceptors_that_restart_wait_for_a_stretched_lease(void **state)
     begin_stretched();
     uint32_t former = owner();
     uint64_t before = tenures();
-    tn__world_pause(world, former);
+    freeze(former);
     for (uint32_t i = 1; i < NODES; i++) {
         tn__world_crash(world, (former + i) % NODES, TN_SIM_DISK_LOSE_ALL, 0);
         assert_int_equal(tn__world_start(world, (former + i) % NODES), TN_OK);
@@ -287,7 +547,7 @@ static void Q6_an_outage_counts_from_the_last_renewal(void **state)
     begin_stretched();
     uint32_t follower = (owner() + 1) % NODES;
     tn_time failed_at = tn__world_local(world, follower);
-    tn__world_pause(world, owner());
+    freeze(owner());
     run(3 * LEASE);
     struct tn__standing standing = {0};
     tn__replica_known_tenure(tn__world_here(world, follower, 0), tn__world_local(world, follower),
@@ -335,6 +595,17 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(Q6_distant_members_elect_a_leader_and_write),
         cmocka_unit_test(Q6_members_that_pause_keep_a_leader),
+        cmocka_unit_test(Q6_a_leader_that_stutters_alone_is_replaced_at_its_first_stall),
+        cmocka_unit_test(Q6_a_stretch_ends_when_only_the_leader_stays_sick),
+        cmocka_unit_test(Q6_a_leader_that_the_others_need_stretches_its_lease),
+        cmocka_unit_test(Q6_a_better_leader_is_a_full_voter_of_the_group),
+        cmocka_unit_test(Q6_a_start_is_no_pause),
+        cmocka_unit_test(Q6_the_world_learns_of_the_begin_and_the_end_of_a_stretch),
+        cmocka_unit_test(Q6_a_leader_that_is_distant_alone_leaves_the_lead_to_the_others),
+        cmocka_unit_test(Q7_a_stretch_that_is_not_stored_leaves_the_usual_lease),
+        cmocka_unit_test(Q7_a_new_owner_waits_for_the_writes_and_then_falls_back),
+        cmocka_unit_test(Q7_one_disk_that_hangs_prevents_no_stretch),
+        cmocka_unit_test(Q7_a_stretched_lease_falls_back_before_it_ends),
         cmocka_unit_test(Q6_Q4_the_lease_shrinks_and_no_deadline_falls),
         cmocka_unit_test(Q6_single_delays_and_one_distant_member_stretch_nothing),
         cmocka_unit_test(Q6_waits_for_its_feature_level),

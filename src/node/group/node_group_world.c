@@ -148,6 +148,23 @@ static void world_gives_way(void *context, uint32_t key, enum tn__unfit cause, t
                  tn__group_name(id).text, name, reasons[cause]);
 }
 
+static void world_stretches(void *context, uint32_t key, tn_time lease_ns, tn_time stretched_ns)
+{
+    struct tn_node *node = context;
+    uint32_t id = key & TN_GROUP_ID_MAX;
+    if (stretched_ns == 0) {
+        tn__node_log(node, TN_LEVEL_INFO, "%s: this member no longer stretches its leader lease",
+                     tn__group_name(id).text);
+        return;
+    }
+    tn__node_log(node, TN_LEVEL_WARNING,
+                 "%s: this member stretches its leader lease from %llu ms to %llu ms, because "
+                 "members pause or answer late, and none would be a better leader. A failover "
+                 "takes that long. Check the members' processor time and links",
+                 tn__group_name(id).text, (unsigned long long)(lease_ns / TN_MILLISECOND),
+                 (unsigned long long)(stretched_ns / TN_MILLISECOND));
+}
+
 static void world_transfer_progress(void *context, uint32_t key, tn_node_id peer,
                                     const struct tn__transfer_progress *progress)
 {
@@ -348,6 +365,7 @@ void tn__groups_world(struct tn__replica_world *world)
     world->export_failed = world_export_failed;
     world->stalled = tn__store_stalled;
     world->gives_way = world_gives_way;
+    world->stretches = world_stretches;
     world->lags = world_lags;
     world->differs = tn__group_differs;
     world->enlarge = tn__group_enlarge;

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/numbers.h"
+#include "lease/lease_intervals.h"
 #include "lease/quorum.h"
 
 /* A slow delay is so many times the usual one. */
@@ -11,6 +12,9 @@
 
 /* A wait is remembered for so many times its length, unless it repeats a recent one. */
 #define MEMORY_FACTOR 4U
+
+/* A lateness is remembered for so many lease times. */
+#define LATENESS_LEASES 4U
 
 /* A working link has a control pong within this time, or within 3 L / 4 if that is longer. */
 #define PONG_GAP_NS TN_SECOND
@@ -96,6 +100,15 @@ void tn__health_take_pong(struct tn__link_health *link, tn_time sent_at, tn_time
     }
 }
 
+void tn__health_note_lateness(struct tn__health *health, tn_time late_ns, tn_time now,
+                              tn_time lease_ns)
+{
+    if (tn__lease_is_too_short(lease_ns, late_ns)) {
+        health->late_ns = tn__smaller(late_ns, lease_ns / 20 * 9);
+        health->late_until = now + LATENESS_LEASES * lease_ns;
+    }
+}
+
 void tn__health_begin_suspicion(struct tn__health *health, tn_time now, tn_time lease_ns)
 {
     tn_time until = health->suspect_until;
@@ -155,10 +168,11 @@ struct tn__delay_report tn__health_own_delays(const struct tn__health *health,
     tn_member_set voters = view->voters;
     tn_time write_ns = tn__health_disk_delay(health, view->now);
     tn_time disk_ns = tn__larger(write_ns, remembered_wait(&health->disk, view->now));
+    tn_time own_ns = tn__larger(disk_ns, view->now < health->late_until ? health->late_ns : 0);
     return (struct tn__delay_report){
         .write_ns = write_ns,
         .present_ns = tn__larger(write_ns, delay_of_majority(present_ns, known, voters)),
-        .remembered_ns = tn__larger(disk_ns, delay_of_majority(remembered_ns, known, voters)),
+        .remembered_ns = tn__larger(own_ns, delay_of_majority(remembered_ns, known, voters)),
         .slow_links =
             tn__delays_find_slow(remembered_ns, present_ns, known, voters, view->lease_ns),
         .is_suspect = view->now < health->suspect_until,

@@ -17,6 +17,10 @@
  * more is *remembered* for four times its length, and for 10 L at most. The next such wait is
  * remembered for all 10 L, unless the last one was forgotten 10 L ago.
  *
+ * The clocks leave out distances and the member's own pauses. But a member that pauses, or is far
+ * from a majority, would be no better leader (Q6 in lease/lease_stretch.h). So such a *lateness* of
+ * more than L / 5 is remembered for 4 L, as a delay below L / 2. It never makes a member slow.
+ *
  * A member that has lost the lead because of its links, or whose lease has expired, is *suspect*
  * for 30 L. The period doubles, up to 120 L, if that happens again within 120 L after its end. A
  * loss during the period only restarts it, because one fault costs the lead of several groups.
@@ -100,7 +104,9 @@ struct tn__health_view {
 struct tn__health {
     struct tn__wait_clock disk;
     struct tn__link_health links[TN_MEMBERS_MAX];
-    tn_time resumed_at;        /* the end of the last pause of this process; 0: there was none */
+    tn_time resumed_at; /* the end of the last pause of this process; 0: there was none */
+    tn_time late_ns;    /* the last lateness; valid before `late_until` */
+    tn_time late_until;
     tn_time suspect_until;     /* the end of the last period of suspicion; 0: there was none */
     uint32_t suspect_leases;   /* its length, in lease times */
     tn_member_set have_delays; /* members that have reported their delays since they connected */
@@ -170,6 +176,10 @@ void tn__health_heard(struct tn__link_health *link, tn_time least_ns, tn_time no
 /* The ping that was sent at `sent_at` has its pong. */
 void tn__health_take_pong(struct tn__link_health *link, tn_time sent_at, tn_time now,
                           tn_time lease_ns);
+
+/* This process has paused for `late_ns`, or its round trips to a majority take that long. */
+void tn__health_note_lateness(struct tn__health *health, tn_time late_ns, tn_time now,
+                              tn_time lease_ns);
 
 void tn__health_begin_suspicion(struct tn__health *health, tn_time now, tn_time lease_ns);
 

@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/feature_level.h"
 #include "base/numbers.h"
+#include "lease/lease_stretch.h"
 #include "lease/lease_times.h"
 #include "lease/quorum.h"
 #include "log/log_stored.h"
@@ -94,6 +95,10 @@ void tn__replica_paused(struct tn__replica *replica, tn_time since, tn_time now)
         health->links[i].clock.since += now - since;
     }
     health->resumed_at = replica->now = now;
+    if (since == 0) {
+        return; /* the time before the first event is no pause */
+    }
+    tn__health_note_lateness(health, now - since, now, tn__replica_shortest_lease(replica));
     if (replica->lease != NULL && !tn__replica_is_alone(replica)) {
         tn__lease_note_pause(replica->lease, now - since, now);
     }
@@ -156,6 +161,10 @@ void tn__replica_report_delays(struct tn__replica *replica)
          to &= to - 1) {
         tn__bulk_pings_request(pings, (uint32_t)__builtin_ctz(to), replica->now);
     }
+    tn_time trip_ns = tn__lease_late_trip(&replica->round_trips, tn__replica_all_voters(replica),
+                                          tn__replica_self(replica));
+    tn__health_note_lateness(&replica->health, trip_ns, replica->now,
+                             tn__replica_shortest_lease(replica));
     send_delay_report(replica);
 }
 

@@ -6,17 +6,30 @@
  *     node switches to the new duration and saves it.
  */
 #include "lease/lease_intervals.h"
+#include "lease/lease_stretch.h"
 #include "lease/lease_times.h"
 #include "replica/candidacy.h"
 
-/* Q6. A longer lease would only keep a member with congested links in the lead. */
+/* Q6. A longer lease must not keep a sick member in the lead. */
 static bool may_stretch_lease(const void *context, uint32_t table, const char *name,
                               uint32_t name_bytes)
 {
     const struct tn__replica *replica = context;
     const struct tn__replica_group *group = tn__replica_led_group(replica, table, name, name_bytes);
     return group != NULL && tn__replica_level(replica) >= TN_FEATURE_STRETCHING &&
-           !tn__replica_is_outpaced(group);
+           !tn__replica_has_better_leader(group);
+}
+
+void tn__replica_follow_stretch(struct tn__replica_group *group, const struct tn_notice *notice)
+{
+    const struct tn__replica *replica = group->replica;
+    bool is_stretched = tn__lease_is_stretched(replica->lease, notice);
+    if (is_stretched != group->is_stretched && replica->world.stretches != NULL) {
+        tn_time lease_ns = replica->lease_ns[group->table];
+        replica->world.stretches(replica->world.context, group->id, lease_ns,
+                                 is_stretched ? tn__lease_stretched_ns(lease_ns) : 0);
+    }
+    group->is_stretched = is_stretched;
 }
 
 void tn__replica_begin_times(struct tn__replica *replica)
