@@ -72,6 +72,7 @@ enum tn__scope {
     X(BESIDE_LASTING, VOTERS, 150, "the voters of leases change beside a lasting fault")           \
     X(RETIMED, TIMES, 400, "a member begins to use another lease time")                            \
     X(SLOW_LEADER, SLOW, 0, "a leader gets a slow uplink, and a long value")                       \
+    X(STALLING_LEADER, SLOW, 0, "the machine of a leader stutters, and then stalls")               \
     X(LOAD, SLOW, 0, "a sound member writes for long beside a faulty one")
 
 enum tn__change {

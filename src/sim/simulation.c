@@ -19,6 +19,7 @@
 #include "sim/judges/members_judge.h"
 #include "sim/judges/placement_judge.h"
 #include "sim/judges/progress_judge.h"
+#include "sim/judges/stall_judge.h"
 #include "sim/judges/step_judge.h"
 #include "sim/simulation_internal.h"
 #include "sim/world/world_digests.h"
@@ -342,6 +343,11 @@ static void try_leaders(struct tn__simulation *simulation)
         .election_ns = command_ns(&simulation->swarm) + stretched(simulation, waits)};
     tn__lead_judge_try(simulation->world, simulation->logs, simulation->faults, &times,
                        simulation->healed_at);
+    const struct tn__faults_options *faults = &simulation->swarm.faults;
+    bool are_disks_quick = 16 * (faults->sync_ns + faults->granularity) <= table->proposer_ns;
+    if (times.tries_slow && are_disks_quick && !has_failed(simulation)) {
+        tn__stall_judge_try(simulation->world, simulation->faults, times.lease_ns);
+    }
 }
 
 static bool is_told_to_recover(const struct tn__simulation *simulation)

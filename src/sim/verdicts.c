@@ -10,8 +10,8 @@ static const char *const progress_rules[] = {
     "job.standby", "job.turn",  "lease.P3",   "liveness",   "lock.any",  "lock.fast",
     "lock.prompt", "lock.roll", "lock.turns", "lock.twin",  "lock.wait", "lock.winner",
     "members",     "memory",    "no_leader",  "progress",   "R4",        "restart",
-    "S4",          "S4.once",   "S4.returns", "S4.steady",  "S4.writes", "silent",
-    "steady",      "Z3.ends",
+    "S4",          "S4.once",   "S4.returns", "S4.stalls",  "S4.steady", "S4.writes",
+    "silent",      "steady",    "Z3.ends",
 };
 
 static bool is_about_progress(const char *rule)

@@ -214,6 +214,9 @@ void tn__faults_heal(struct tn__faults *faults);
 void tn__faults_impose(struct tn__faults *faults, enum tn__fault fault, uint32_t process);
 void tn__faults_lift(struct tn__faults *faults, enum tn__fault fault, uint32_t process);
 
+/* After healing, for trials: the process stands still for so long, from now on. */
+void tn__faults_stall(struct tn__faults *faults, uint32_t process, tn_time pause_ns);
+
 /* Cut the links of a process to all others except witnesses, for so long. False: the network has
  * another fault now. */
 bool tn__faults_leave_to_witnesses(struct tn__faults *faults, uint32_t process, tn_time lasts);

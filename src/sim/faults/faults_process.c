@@ -205,6 +205,12 @@ void tn__faults_resume(void *context, uint64_t process)
     tn__faults_advance_pings(faults);
 }
 
+void tn__faults_stall(struct tn__faults *faults, uint32_t process, tn_time pause_ns)
+{
+    tn__world_pause(faults->world, process);
+    tn__faults_wake(faults, pause_ns, tn__faults_resume, process);
+}
+
 /* A stall: what is under way from this node leaves only when the node goes on. */
 bool tn__faults_begin_pause(struct tn__faults *faults, enum tn__fault fault, uint32_t process)
 {
@@ -220,8 +226,7 @@ bool tn__faults_begin_pause(struct tn__faults *faults, enum tn__fault fault, uin
             tn__world_plan_frame(world, frame, frame->plan.at + span);
         }
     }
-    tn__world_pause(world, process);
-    tn__faults_wake(faults, span, tn__faults_resume, process);
+    tn__faults_stall(faults, process, span);
     return true;
 }
 

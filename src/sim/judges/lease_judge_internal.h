@@ -61,8 +61,10 @@ struct named {
 struct person {                             /* of a process */
     tn_time waits_until[TN_TABLES_MAX];     /* A4 */
     tn_time stretches_until[TN_TABLES_MAX]; /* Q6: local */
-    tn_time resumed_at; /* Q6: local, the end of its last pause; 0: it had none */
-    uint64_t floor;     /* inv.L6: the highest counter of the node's earlier incarnations */
+    tn_time paused_until[TN_TABLES_MAX];    /* Q6: local, the end of its last long pause; 0: none */
+    tn_time stepped_at;                     /* Q6: local, the last event of its lease machine */
+    tn_time due;       /* Q6: local, when the timer of that machine is to fire */
+    uint64_t floor;    /* inv.L6: the highest counter of the node's earlier incarnations */
     bool written;      /* the turn's event was a completed write: what leaves now was said before */
     uint32_t version;  /* that it votes in (J4) */
     uint32_t executed; /* the newest version whose record it has executed (J3) */
@@ -125,7 +127,7 @@ bool tn__judged_may_both_own(struct judged_name *judged, const struct held *one,
 /* Q6: the lease machine gets an event. Record whether a majority is late for its process. */
 void tn__judged_note_delays(struct tn__lease_judge *judge, const struct tn__sight *sight);
 
-/* Q6: record whether the process has noticed a second pause. */
+/* Q6: record whether the world has kept the process from running for a second time. */
 void tn__judged_note_pauses(struct tn__lease_judge *judge, const struct tn__sight *sight);
 
 /* Q4, Q6: the longest time of an attempt that the process begins now. */

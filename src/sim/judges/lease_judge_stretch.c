@@ -1,7 +1,7 @@
 /* How long a lease may be (inv.L2, Q6). Only the lease of a group may exceed its table's time, and
  * only within 30 lease times after the world has given the process late round trips to a majority,
- * or after two pauses in a row. So a lease that grows without a reason, or does not shrink,
- * breaks inv.L2. */
+ * or two long pauses in a row. So a lease that grows without a reason, or does not shrink, breaks
+ * inv.L2. stall_judge.h checks that a stretched lease keeps no sick member in the lead. */
 #include <string.h>
 
 #include <tenure/group.h>
@@ -28,20 +28,31 @@ static bool is_majority_late(const struct tn__world_process *process, tn_member_
     return late != 0 && 2 * prompt <= __builtin_popcount(voters);
 }
 
+/* A process can't tell when in its idle time a pause has begun. So a pause of the world counts from
+ * the last event of the lease machine, and a late timer from when it was due. */
 void tn__judged_note_pauses(struct tn__lease_judge *judge, const struct tn__sight *sight)
 {
-    const struct tn__replica *replica = judge->world->processes[sight->process].replica;
+    const struct tn__world_process *process = &judge->world->processes[sight->process];
     struct person *person = &judge->persons[sight->process];
-    if (replica == NULL || replica->health.resumed_at == person->resumed_at) {
+    if (process->lease == NULL) {
         return;
     }
-    for (uint32_t i = 0; i < judge->options->tables_count && person->resumed_at != 0; i++) {
-        tn_time lease_ns = judge->options->tables[i].proposer_ns;
-        if (replica->health.resumed_at - person->resumed_at <= 2 * lease_ns) {
+    person->stepped_at = person->stepped_at != 0 ? person->stepped_at : sight->local;
+    tn_time since =
+        tn__larger(person->stepped_at, sight->kind == TN_SIGHT_RESUMED ? 0 : person->due);
+    for (uint32_t i = 0; i < judge->options->tables_count && since < sight->local; i++) {
+        tn_time lease_ns = process->replica->lease_ns[i];
+        tn_time last = person->paused_until[i];
+        if (5 * (sight->local - tn__larger(since, last)) <= lease_ns) {
+            continue;
+        }
+        if (last != 0 && sight->local - last <= 2 * lease_ns) {
             person->stretches_until[i] = sight->local + SHRINK_LEASES * lease_ns;
         }
+        person->paused_until[i] = sight->local;
     }
-    person->resumed_at = replica->health.resumed_at;
+    person->stepped_at = sight->kind == TN_SIGHT_LEASE_EVENT ? sight->local : person->stepped_at;
+    person->due = tn_lease_deadline(process->lease);
 }
 
 void tn__judged_note_delays(struct tn__lease_judge *judge, const struct tn__sight *sight)
