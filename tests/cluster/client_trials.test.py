@@ -519,15 +519,17 @@ def exit_with_open_objects_does_not_crash(cell):
 
 @row(not_at_etcd="only the client's process is tried")
 def a_forked_child_opens_its_own_client(cell):
+    """OpenSSL holds its locks longest during the first handshakes of a process."""
     cell.needs("fork")
-    for _ in range(15):
+    for _ in range(20):
         cell.open(timeout="60s")
-        cell.succeed("read")
+        cell.router.connections.clear()
+        keep_tls_busy(cell)
+        assert wait_for(lambda: cell.router.connections)
         children = []
-        for _ in range(8):
-            keep_tls_busy(cell)
+        for _ in range(10):
             children.append(cell.send("fork", *cell.words_of("read")))
-            time.sleep(0.015)
+            time.sleep(0.005)
         for child in children:
             child.expect("forked").expect()
         cell.close()
