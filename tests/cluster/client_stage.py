@@ -65,7 +65,7 @@ class Stage:
         for server in self.name_servers:
             server.ignored.clear()
         for router in self.routers.values():
-            router.connect_seconds = 0
+            router.handshake_seconds = 0
 
 
 class Members:

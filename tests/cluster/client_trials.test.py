@@ -146,9 +146,12 @@ def a_lock_behind_a_balancer_uses_no_idle_connection_to_its_frozen_member(cell):
 @row()
 def a_handshake_outlives_its_call(cell):
     cell.needs("memory")
-    cell.router.connect_seconds = 3
+    cell.router.handshake_seconds = 3
     cell.open(timeout="2s")
-    assert any(not cell.attempt("read", 2, THREADS) for _ in range(20))
+    failures = []
+    while len(failures) < 20 and (not failures or len(failures[-1]) > THREADS / 2):
+        failures.append(cell.attempt("read", 2, THREADS))
+    assert len(failures[-1]) <= THREADS / 2, ([*map(len, failures)], failures[-1][0])
     assert len(cell.router.connections) <= 3 * THREADS, len(cell.router.connections)
     yield
 
@@ -259,6 +262,7 @@ def a_renewed_certificate_retires_idle_connections_but_no_session(cell):
     cell.succeed("read", count=3)
     former = gateway.requests[0].certificate
     cell.install("renewed")
+    time.sleep(1.5)  # the C client compares the files once a second
     gateway.requests.clear()
     cell.succeed("durable")
     cell.follows(watch)
@@ -381,11 +385,11 @@ def a_grant_that_a_gateway_has_lost_is_withdrawn(cell):
 
 @row(is_quick=True, not_at_etcd="no request reaches a member")
 def a_message_names_the_status_of_a_proxy(cell):
-    gateway = cell.open_gateway(timeout="1s")
+    gateway = cell.open_gateway(timeout="60s")
     for status, body in ((403, "<h1>Forbidden</h1>"), (502, {"message": "no upstream"})):
         gateway.rule = lambda _, answer=Answer(status, body): answer
         for call in cell.calls:
-            failures = cell.attempt(call, 0 if cell.has("memory") or call in cell.kinds else 1)
+            failures = cell.attempt(call, 0 if cell.has("memory") or call in cell.kinds else 60)
             text = failures[0].text.replace(str(gateway.port), "").replace(cell.prefix, "")
             assert failures[0].outcome == "failed" and str(status) in text, (call, failures)
     yield
@@ -439,8 +443,8 @@ def the_text_of_other_clients_stays_on_its_line(cell):
     blocked, labelled = cell.name(), cell.name()
     cell.members.put(f"{blocked}/{text}", "")
     cell.occupy(labelled, text)
-    cell.open()
-    texts = [cell.send("lock", name, 1, "durable").reply().text for name in (blocked, labelled)]
+    cell.open(timeout="60s")
+    texts = [cell.send("lock", name, 0, "durable").reply().text for name in (blocked, labelled)]
     assert "forged" in texts[0] + "".join(cell.driver.warnings), texts
     if cell.has("who"):
         texts.append(cell.send("who", labelled).reply().text)

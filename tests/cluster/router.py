@@ -16,6 +16,7 @@ import hosts
 SOL_PACKET, PACKET_VNET_HDR, PACKET_IGNORE_OUTGOING, ETH_P_ALL = 263, 15, 23, 3
 IP_AT = 10 + 14  # after the header for offloads and that of Ethernet
 SYN = 2
+TLS_HELLO = b"\x16\x03\x01"
 
 
 def open_card(name):
@@ -29,12 +30,12 @@ def open_card(name):
 
 
 class Router:
-    """`connections` has the target address of each connection that the host has begun. Their first
-    packet takes `connect_seconds` longer."""
+    """`connections` has the target address of each connection that the host has begun. Their TLS
+    handshakes take `handshake_seconds` longer, as at a busy server."""
 
     def __init__(self, host, round_trip):
         self.delay = round_trip / 2
-        self.connect_seconds = 0
+        self.handshake_seconds = 0
         self.connections = []
         self.first_packets = set()
         self.used_at = {}  # the last time with data, by the host's port and the other end
@@ -65,11 +66,12 @@ class Router:
             self.first_packets.add((flow, sequence))
             self.connections.append(socket.inet_ntoa(flow[1]))
             self.forgotten.discard(flow)
-        if len(segment) > (offset >> 4) * 4:
+        if data := segment[(offset >> 4) * 4:]:
             self.used_at[flow] = time.monotonic()
         if flow in self.forgotten:
             return None
-        return self.delay + (self.connect_seconds if flags == SYN else 0)
+        is_hello = is_from_host and data.startswith(TLS_HELLO)
+        return self.delay + (self.handshake_seconds if is_hello else 0)
 
     def carry(self):
         queued, numbers = [], itertools.count()
