@@ -135,6 +135,11 @@ int tn__call_decode(struct tn__http *node, const char *path, const struct tn__ht
     return TN_ERROR_MALFORMED;
 }
 
+bool tn__is_gateway_error(int result, const struct tn__call_answer *answer)
+{
+    return result == TN_ERROR_MALFORMED && answer->status >= 500;
+}
+
 static int exchange(struct tn__http *node, const struct tn__call_request *request, tn_time deadline,
                     struct tn__call_answer *answer)
 {
@@ -200,11 +205,12 @@ struct sending {
     enum rank rank;
     const struct tn__http *from;
     struct tn__call_failure *failure;
+    bool may_reach_another; /* after the last answer, a new connection may lead to another member */
 };
 
 static void note_failure(struct tn__call_failure *failure, const struct tn__http *node, int result)
 {
-    size_t length = strlen(failure->why);
+    size_t length = strcmp(failure->why, node->why) != 0 ? strlen(failure->why) : 0;
     if (snprintf(failure->why + length, sizeof(failure->why) - length, "%s%s",
                  length == 0 ? "" : "; ", node->why) < 0) { /* a long list is cut off */
         failure->why[length] = '\0';
@@ -270,6 +276,11 @@ static enum tn__answer_verdict attempt_request(void *context, struct tn__http *n
     if (request->judge != NULL && answer.status != 0) {
         verdict = request->judge(&answer, verdict);
     }
+    sending->may_reach_another =
+        tn__verdict_goes_on(verdict, !request->is_once) &&
+        (tn__is_gateway_error(result, &answer) ||
+         strcmp(tn__json_text(answer.json, "cause", ""), "stopping") == 0 ||
+         strcmp(tn__json_text(answer.json, "error", ""), "stopping") == 0);
     if (!tn__verdict_goes_on(verdict, !request->is_once)) {
         /* Earlier refusals do not count, least of all one that says "not done". */
         sending->rank = RANK_NONE;
@@ -297,10 +308,14 @@ bool tn__caller_send(struct tn__caller *caller, const struct tn__call_request *r
         .failure = failure,
     };
     sending.send_by = sending.end - (sending.end - tn__smaller(sending.end, tn__clock_now())) / 10;
-    (void)tn__caller_round(caller, &(struct tn__call_round){.attempt = attempt_request,
-                                                            .context = &sending,
-                                                            .is_repeatable = !request->is_once,
-                                                            .end = sending.end});
+    const struct tn__call_round round = {.attempt = attempt_request,
+                                         .context = &sending,
+                                         .is_repeatable = !request->is_once,
+                                         .end = sending.end};
+    (void)tn__caller_round(caller, &round);
+    if (caller->nodes_count == 1 && sending.may_reach_another) {
+        (void)tn__caller_round(caller, &round);
+    }
     json_decref(request->body);
     if (sending.rank != RANK_NONE) {
         make_current(caller, sending.from);

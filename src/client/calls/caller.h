@@ -99,6 +99,9 @@ int tn__call_endpoint(struct tn__http *node, const char *method, const char *pat
 int tn__call_decode(struct tn__http *node, const char *path, const struct tn__http_answer *got,
                     struct tn__call_answer *answer);
 
+/* Is this the result of a proxy's answer with status 5xx? The member's answer may be lost. */
+bool tn__is_gateway_error(int result, const struct tn__call_answer *answer);
+
 struct tn__call_round {
     /* Ask `node`, which is the current endpoint. Its share of the time ends at `deadline`. */
     enum tn__answer_verdict (*attempt)(void *context, struct tn__http *node, tn_time deadline);
@@ -148,7 +151,10 @@ struct tn__call_failure {
 };
 
 /* Send a request in one round, and print nothing. True: there is an answer, from the current
- * endpoint. If no endpoint has served, that is the most telling refusal. False: see `failure`. */
+ * endpoint. If no endpoint has served, that is the most telling refusal. False: see `failure`.
+ *
+ * A single endpoint may be a load balancer. So it gets a second round after a gateway's error or
+ * the refusal of a member that stops, if the table above lets the request go on. */
 bool tn__caller_send(struct tn__caller *caller, const struct tn__call_request *request,
                      struct tn__call_answer *answer, struct tn__call_failure *failure);
 

@@ -22,10 +22,11 @@ void tn__exchange_fail(struct tn__exchange *exchange, enum tn__lock_event_kind k
 bool tn__exchange_result(struct tn__exchange *exchange, int result)
 {
     struct tn__lock_event *event = &exchange->event;
+    bool is_lost = result == TN_ERROR_CLOSED || tn__is_gateway_error(result, &exchange->answer);
     event->kind = result == TN_OK                ? TN_LOCK_GOT_OK
                   : result == TN_ERROR_TIMEOUT   ? TN_LOCK_GOT_TIMEOUT
                   : result == TN_ERROR_CANCELLED ? TN_LOCK_GOT_CANCELLED
-                  : result == TN_ERROR_CLOSED    ? TN_LOCK_GOT_CLOSED
+                  : is_lost                      ? TN_LOCK_GOT_CLOSED
                                                  : TN_LOCK_GOT_UNREACHABLE;
     event->text = result == TN_OK ? NULL : exchange->node->why;
     event->is_witness = exchange->node->is_witness;
