@@ -156,7 +156,7 @@ def a_handshake_outlives_its_call(cell):
     yield
 
 
-@row(is_quick=True)
+@row()
 def threads_keep_their_connections(cell):
     cell.needs("memory")
     for call in cell.calls:
