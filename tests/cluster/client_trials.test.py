@@ -446,7 +446,7 @@ def the_text_of_other_clients_stays_on_its_line(cell):
     cell.open(timeout="60s")
     texts = [cell.send("lock", name, 0, "durable").reply().text for name in (blocked, labelled)]
     assert "forged" in texts[0] + "".join(cell.driver.warnings), texts
-    if cell.has("who"):
+    if cell.has("who") and (cell.client, type(cell.members)) != (Tool, Etcd):  # it needs /v1/
         texts.append(cell.send("who", labelled).reply().text)
         assert "forged" in texts[-1], texts
     for line in "\n".join(texts + cell.driver.warnings).splitlines():
@@ -495,7 +495,7 @@ def a_benchmark_goes_on_at_another_member(cell):
                                 ["header"]["revision"]) > revision + 20)
     yield lambda: cell.members.stop(0)
     reply = bench.reply()
-    assert reply.outcome == "ok" and json.loads(reply.text.splitlines()[-1])["failed"] <= 6, reply
+    assert reply.outcome == "ok" and json.loads(reply.text)["failed"] <= 6, reply
 
 
 # ---- The process

@@ -81,8 +81,12 @@ class Tool:
         return process.result(gap=lambda ended: "Read the keys again" in ended.messages)
 
     def bench(self, _number, seconds):
-        return self.Process("bench", "put", "--clients", "6", "--rate", "60", "--json",
-                            "--duration", duration(seconds)).result()
+        """Its status is 1 after a failed request, which the figures count."""
+        process = self.Process("bench", "put", "--clients", "6", "--rate", "60", "--json",
+                               "--duration", duration(seconds))
+        figures = [line for line in process.stdout if '"failed":' in line]
+        result = process.result()
+        return ("ok", figures[-1]) if figures and process.returncode in (0, 1) else result
 
 
 class Warnings(logging.Handler):
