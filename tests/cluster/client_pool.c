@@ -119,7 +119,11 @@ static int release(int unused)
 
 static void *get_once(void *unused)
 {
-    successes += get(LONG_MS) == TN_OK;
+    if (get(LONG_MS) == TN_OK) {
+        successes++;
+    } else {
+        warnx("%s", why);
+    }
     return unused;
 }
 
