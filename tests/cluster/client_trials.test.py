@@ -164,7 +164,9 @@ def threads_keep_their_connections(cell):
         cell.router.connections.clear()
         for _ in range(4):
             cell.succeed(call, count=THREADS)
-        assert len(cell.router.connections) <= THREADS + 10, (call, len(cell.router.connections))
+        each = 2 if (cell.client, call) == (Library, "plain") else 1  # a session, and renewals
+        made = len(cell.router.connections)
+        assert made <= each * (THREADS + 10), (call, made)
     yield
 
 
