@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/lasting.h"
 #include "base/sizes.h"
 #include "entry/server_hooks.h"
 #include "flags/flags_help.h"
@@ -17,15 +18,19 @@ int tn__own_node_open(struct tn_node **node, const struct tn_node_options *optio
     char reason[1024] = "";
     char logged[sizeof(reason)] = "";
     tn_time begun_at = tn__clock_now();
+    enum tn_level logged_level = TN_LEVEL_INFO;
     int error;
     /* Each try waits for the other members. The ports stay open between two tries. */
     while ((error = tn__server_hooks.open_node(node, options, &opening, reason, sizeof(reason))) ==
                TN_ERROR_NOT_MEMBER &&
            tn__clock_now() - begun_at < options->admission_wait_ns) {
-        if (options->on_log != NULL && strcmp(reason, logged) != 0) {
+        bool lasts = tn__clock_now() - begun_at >= TN_LASTING_S * TN_SECOND;
+        enum tn_level level = lasts ? TN_LEVEL_WARNING : TN_LEVEL_INFO;
+        if (options->on_log != NULL && (strcmp(reason, logged) != 0 || level != logged_level)) {
             char line[sizeof(reason) + 32];
             snprintf(line, sizeof(line), "not started yet: %s", reason);
-            options->on_log(TN_LEVEL_INFO, line, options->data);
+            options->on_log(level, line, options->data);
+            logged_level = level;
             memcpy(logged, reason, sizeof(logged));
         }
     }

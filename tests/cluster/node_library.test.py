@@ -3,7 +3,7 @@
 directories. A key-value store outlasts a run without the server."""
 # stdbuf loads a library before that of the sanitizer.
 # build: plain
-# needs: node_counter example_counter bin/tenured bin/tenure
+# needs: node_counter example_counter example_scheduler bin/tenured bin/tenure
 import pathlib
 import re
 import sys
@@ -115,10 +115,16 @@ def operate_programs():
 
 
 def main():
+    absent = ",".join(f"{name}=127.0.0.1:{port}" for name, port in zip("wz", cluster.free_ports(2)))
+    waiter = start("w", cluster.BUILD / "bin/examples/scheduler", "--peers", absent,
+                   "--log-level=warning")
     count_together()
     keep_the_store()
     operate_programs()
     run_beside_servers()
+    suite.check("a_long_wait_for_the_other_members_becomes_a_warning",
+                cluster.wait_for(lambda: "not started yet" in log_of("w"), 60), log_of("w"))
+    stop(waiter)
 
 
 cluster.play(main, suite, SCRATCH)
