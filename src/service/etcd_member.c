@@ -13,10 +13,10 @@
  * store opens if it has executed all of its own log. A new member must also have received the log
  * up to the slot at which it joined.
  *
- * Until the store is open, calls are *parked*, and end with "no leader" after a while. etcd's clients
- * do not repeat a write after that error. So while other members serve the store, a parked write
- * gets a refusal after which they try another member. It comes at once if this member has run for
- * an election timeout, and still loads or replays its log.
+ * Until the store is open, calls are *parked*, and end with "no leader" after a while. etcd's
+ * clients do not repeat a write after that error. So while other members serve the store, a parked
+ * write gets a refusal after which they try another member. It comes at once if this member has run
+ * for an election timeout, and still loads or replays its log.
  *
  * In a rolling restart, operators often stop the next member as soon as this one responds. So calls
  * wait a moment longer, until the member has learned when each lease was last renewed (Y8).

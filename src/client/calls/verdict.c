@@ -75,8 +75,8 @@ static const struct own_error {
     enum tn__answer_verdict verdict;
 } own_errors[] = {
     {"bad_request", 400, TN_ANSWER_FINAL},
-    {"tls", 400, TN_ANSWER_FINAL},
-    /* from net/tls_derived.c, to a request without TLS */ {"unauthorized", 401, TN_ANSWER_FINAL},
+    {"tls", 400, TN_ANSWER_FINAL}, /* from net/tls_derived.c, to a request without TLS */
+    {"unauthorized", 401, TN_ANSWER_FINAL},
     {"forbidden", 403, TN_ANSWER_FINAL},
     {"not_found", 404, TN_ANSWER_FINAL},
     {"no_holding", 404, TN_ANSWER_FINAL},

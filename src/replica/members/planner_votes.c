@@ -237,7 +237,8 @@ static struct tn__step change_vote(const struct tn__seen *seen, const struct tn_
     return step_if(group->log.leads, kind, group, member);
 }
 
-/* A witness opens its groups on demand (X9), so it is never `closed`. A majority has a full voter. */
+/* A witness opens its groups on demand (X9), so it is never `closed`. Each majority includes a
+ * full voter. */
 static bool is_open_at_quorum(const struct tn__seen *seen, const struct tn__seen_group *group)
 {
     const struct tn__soundness *soundness = &group->soundness;

@@ -19,7 +19,8 @@ struct tn__calm_operator *tn__calm_operator_new(const struct tn__members_truth *
                                                 struct tn__faults *faults,
                                                 const struct tn__calm_options *options);
 
-/* The operator begins no more tasks, and ends a rolling restart or replacement after the next member. */
+/* The operator begins no more tasks, and ends a rolling restart or replacement after the next
+ * member. */
 void tn__calm_operator_rest(struct tn__calm_operator *op);
 
 /* What the operator waits for. NULL: nothing. */
