@@ -18,7 +18,8 @@ static void record_checkpoints(void *context, uint64_t unused)
     struct tn__world *world = context;
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         const struct tn__executor *executor = world->processes[i].groups[0].executor;
-        if (tn__world_is_up(world, i) && tn__world_is_full(world, i) && executor != NULL) {
+        if (tn__world_is_up(world, i) && tn__world_is_full(world, i) && executor != NULL &&
+            executor->checkpoints.tries > 0) { /* a new member first copies another's checkpoint */
             assert_true(executor->checkpoints.slot < SLOTS_MAX);
             savers[executor->checkpoints.slot] |= (uint8_t)(1U << i);
         }
@@ -64,7 +65,7 @@ static void K1_the_disk_suffices_and_members_save_at_different_slots(void **stat
         close += savers[slot] != 0 && members > 1;
     }
     assert_in_range(apart, 10, SLOTS_MAX);
-    assert_in_range(close, 0, apart / 10); /* a new member copies the checkpoint of another one */
+    assert_in_range(close, 0, apart / 10);
 }
 
 static void A_log_that_outgrows_the_advised_disk_is_seen(void **state)
