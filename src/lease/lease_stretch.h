@@ -39,10 +39,12 @@ struct tn__stretch_view {
     tn_member_set voters;     /* of the group; may include this node */
     tn_member_set able;       /* the other members that are connected, and can vote in the group */
     tn_member_set candidates; /* the members that have no known reason not to lead it */
+    uint32_t reserved;
     struct tn__stretch_peer {
         tn_time delay_ns;     /* as it has reported; 0: it has not */
         tn_time link_ns;      /* the delay of this node's link to it */
         tn_member_set misses; /* it reports no link to these members, or a slow one */
+        uint32_t reserved;
     } peers[TN_MEMBERS_MAX];
 };
 
