@@ -87,6 +87,14 @@ def check_unknown(name, path, page, said):
                 DOUBT in said and f"status {page[0]}" in said and sent(path) == 1, said)
 
 
+def plain_locks_open_no_store():
+    held = tool(*"lock --detach first".split())[1].split()[0]
+    status, said = tool("unlock", held)
+    groups = cluster.last_object(tool("status", "--groups", "--json")[1])["nodes"][0]["groups"]
+    suite.check("the_probe_before_a_release_is_no_use_of_the_store", status == 0 and groups == [],
+                (said, groups))
+
+
 def gateway():
     for page in PAGES:
         said = library("put", "a", pages={"/v3/kv/txn": page})
@@ -159,6 +167,7 @@ def passwords():
 def main():
     MEMBER.start_all().wait_ready()
     threading.Thread(target=GATEWAY.serve_forever, daemon=True).start()
+    plain_locks_open_no_store()
     gateway()
     text_of_others()
     passwords()

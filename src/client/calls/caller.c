@@ -232,12 +232,23 @@ static void keep_best(struct sending *sending, const struct tn__http *node,
     sending->from = node;
 }
 
+/* /version counts as the store's first use, which a request for a plain lock must not cause. The
+ * answer of /livez is plain text. */
+static int probe_before_write(struct tn__http *node, const char *path, tn_time deadline,
+                              struct tn__call_answer *answer)
+{
+    bool is_own = strncmp(path, "/v1/", strlen("/v1/")) == 0;
+    int result =
+        tn__call_endpoint(node, "GET", is_own ? "/livez" : "/version", NULL, deadline, answer);
+    return is_own && result == TN_ERROR_MALFORMED && answer->status == 200 ? TN_OK : result;
+}
+
 /* False: the endpoint does not answer in time, or is stopping, so the request is not sent to it. */
 static bool prepare_once(struct sending *sending, struct tn__http *node, tn_time deadline)
 {
-    struct tn__call_answer version;
-    int result = tn__call_endpoint(node, "GET", "/version", NULL, deadline, &version);
-    if (result == TN_OK && strcmp(tn__json_text(version.json, "error", ""), "stopping") == 0) {
+    struct tn__call_answer probe;
+    int result = probe_before_write(node, sending->request->path, deadline, &probe);
+    if (result == TN_OK && strcmp(tn__json_text(probe.json, "error", ""), "stopping") == 0) {
         result = TN_ERROR_REFUSED;
         (void)snprintf(node->why, sizeof(node->why), "%s is stopping", node->endpoint);
     }
@@ -245,7 +256,7 @@ static bool prepare_once(struct sending *sending, struct tn__http *node, tn_time
         result = TN_ERROR_TIMEOUT;
         (void)snprintf(node->why, sizeof(node->why), "%s did not answer in time", node->endpoint);
     }
-    json_decref(version.json);
+    json_decref(probe.json);
     if (result != TN_OK) {
         note_failure(sending->failure, node, result);
     }

@@ -124,9 +124,9 @@ struct tn__call_request {
     const char *path;
     json_t *body;     /* taken over; may be NULL */
     const char *text; /* the body, if it is not one JSON value */
-    /* A second execution could do harm. Then each endpoint is first asked for its version, within
-     * its share of the time. So one that hangs is passed over before the request is sent, and the
-     * request itself may take all the time that is left. */
+    /* A second execution could do harm. Then each endpoint first gets a probe, within its share of
+     * the time. So one that hangs is passed over before the request is sent, and the request itself
+     * may take all the time that is left. */
     bool is_once;
     /* After the status 200 the answer has no JSON, and the caller reads its lines from the current
      * endpoint. */
