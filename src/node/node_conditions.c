@@ -119,9 +119,10 @@ static struct shortage find_shortage(const struct tn_node *node, uint32_t own)
     bool is_unread = !config->is_witness && atomic_load(&node->health.wal_error) != TN_OK;
     snprintf(shortage.remedy, sizeof(shortage.remedy), "free at least %llu MiB more%s",
              missing_mib(space),
-             may_fetch   ? ", plus room for the data that it has yet to fetch"
-             : is_unread ? ", plus twice the size of the data"
-                         : "");
+             may_fetch            ? ", plus room for the data that it has yet to fetch"
+             : is_unread          ? ", plus twice the size of the data"
+             : config->is_witness ? ", or less with a lower --witness-log-bytes"
+                                  : "");
     return shortage;
 }
 
@@ -163,8 +164,8 @@ static void note_checkpoint_space(const struct tn_node *node, uint32_t own,
                                   struct tn__health_status *conditions)
 {
     const struct shortage shortage = find_shortage(node, own);
-    char size[48];
-    snprintf(size, sizeof(size), " of about %llu MiB",
+    char size[80];
+    snprintf(size, sizeof(size), " of about %llu MiB, and the log meanwhile,",
              (unsigned long long)((node->replica->health.space.checkpoint_bytes + MIB - 1) / MIB));
     tn__conditions_note(conditions, TN_CONDITION_CHECKPOINT_SPACE,
                         TN_FIGURES(size, shortage.left, shortage.remedy));

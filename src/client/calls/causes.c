@@ -65,7 +65,9 @@ void tn__caller_explain_denial(struct tn__caller *caller, const char *error,
                             tn__clock_now() + caller->timeout, &answer);
     const char *reason = tn__json_text(answer.json, "message", NULL);
     if (reason != NULL && (answer.status == 401 || answer.status == 403)) {
-        snprintf(message, TN_CALL_MESSAGE_BYTES, "%.300s: %.500s", error, reason);
+        bool is_known = strcmp(error, reason) == 0;
+        snprintf(message, TN_CALL_MESSAGE_BYTES, "%.300s%s%.500s", is_known ? "" : error,
+                 is_known ? "" : ": ", reason);
     }
     json_decref(answer.json);
 }
