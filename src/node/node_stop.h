@@ -18,6 +18,10 @@
 #ifndef TN_NODE_NODE_STOP_H
 #define TN_NODE_NODE_STOP_H
 
+#ifndef _GNU_SOURCE
+#define _GNU_SOURCE
+#endif
+
 #include <tenure/node.h>
 
 #include "net/stream.h"

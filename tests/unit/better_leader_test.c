@@ -20,19 +20,21 @@ static void Q6_a_better_leader_has_a_prompt_majority_of_the_group(void **state)
         bool has;
         struct tn__stretch_view view;
     } rows[] = {
-        {"two sound voters", true, {LEASE, 7, 6, 6, {{0}}}},
-        {"a server and a witness", true, {LEASE, 7, 6, 2, {{0}}}},
-        {"no other voter can lead", false, {LEASE, 7, 6, 0, {{0}}}},
-        {"only a learner could", false, {LEASE, 7, 14, 8, {{0}}}},
-        {"one is down", false, {LEASE, 7, 2, 6, {{0}}}},
-        {"a group of two, in a larger cluster", false, {LEASE, 3, 30, 30, {{0}}}},
-        {"one of five is down", true, {LEASE, 31, 14, 30, {{0}}}},
-        {"one is late", false, {LEASE, 7, 6, 6, {[1] = {.delay_ns = LATE}}}},
-        {"one is nearly late", true, {LEASE, 7, 6, 6, {[1] = {.delay_ns = LATE - 1}}}},
-        {"the only candidate is late", false, {LEASE, 31, 30, 2, {[1] = {.delay_ns = LATE}}}},
-        {"it is late, but much quicker", true, {LEASE, 7, 6, 6, {[1] = {LATE, 4 * LATE, 0}}}},
-        {"the own links are late", true, {LEASE, 7, 6, 6, {{0}, {0, LEASE, 1}, {0, LEASE, 1}}}},
-        {"one misses the other", false, {LEASE, 7, 6, 6, {[1] = {.misses = 4}}}},
+        {"two sound voters", true, {LEASE, 7, 6, 6, 0, {{0}}}},
+        {"a server and a witness", true, {LEASE, 7, 6, 2, 0, {{0}}}},
+        {"no other voter can lead", false, {LEASE, 7, 6, 0, 0, {{0}}}},
+        {"only a learner could", false, {LEASE, 7, 14, 8, 0, {{0}}}},
+        {"one is down", false, {LEASE, 7, 2, 6, 0, {{0}}}},
+        {"a group of two, in a larger cluster", false, {LEASE, 3, 30, 30, 0, {{0}}}},
+        {"one of five is down", true, {LEASE, 31, 14, 30, 0, {{0}}}},
+        {"one is late", false, {LEASE, 7, 6, 6, 0, {[1] = {.delay_ns = LATE}}}},
+        {"one is nearly late", true, {LEASE, 7, 6, 6, 0, {[1] = {.delay_ns = LATE - 1}}}},
+        {"the only candidate is late", false, {LEASE, 31, 30, 2, 0, {[1] = {.delay_ns = LATE}}}},
+        {"it is late, but much quicker", true, {LEASE, 7, 6, 6, 0, {[1] = {LATE, 4 * LATE, 0, 0}}}},
+        {"the own links are late",
+         true,
+         {LEASE, 7, 6, 6, 0, {{0}, {0, LEASE, 1, 0}, {0, LEASE, 1, 0}}}},
+        {"one misses the other", false, {LEASE, 7, 6, 6, 0, {[1] = {.misses = 4}}}},
     };
     (void)state;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {

@@ -11,6 +11,10 @@
 #ifndef TN_API_API_STOP_H
 #define TN_API_API_STOP_H
 
+#ifndef _GNU_SOURCE
+#define _GNU_SOURCE
+#endif
+
 #include "api/port/api.h"
 
 /* Tell each client of HTTP/2 to send its new requests to another member. */
