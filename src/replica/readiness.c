@@ -6,6 +6,7 @@
 #include "replica/durable/replica_witness.h"
 #include "replica/members/replica_placements.h"
 #include "replica/members/replica_seen.h"
+#include "replica/peers/replica_health.h"
 
 static tn__condition_set condition_if(enum tn__condition condition, bool holds)
 {
@@ -58,14 +59,41 @@ static bool is_damaged(const struct tn_log_status *status)
 
 /* A log gets its new voters only after the cluster has (G2). A configuration from before this
  * member's admission may name its predecessor at the same index. */
-static bool awaits_vote_in(const struct tn__replica_group *group,
-                           const struct tn_log_status *status)
+static bool awaits_vote_in(const struct tn__replica_group *group, tn_member_set voters,
+                           uint32_t version)
 {
     const struct tn__roster *roster = &group->replica->members.roster;
     uint32_t self = tn__replica_self(group->replica);
-    tn_member_set voters = tn__members_meant(roster, status->voters, status->configuration);
     return group->placement.version == 0 && roster->since[self] > roster->founded &&
-           status->committed > 0 && (voters >> self & 1U) == 0;
+           (tn__members_meant(roster, voters, version) >> self & 1U) == 0;
+}
+
+/* A witness gets nothing of a group without a leader, so it uses the voters that the full members
+ * report. They report none for a group that they have closed or deleted. */
+static bool awaits_vote_by_reports(const struct tn__replica_group *group)
+{
+    const struct tn__replica *replica = group->replica;
+    bool awaits = false;
+    for (tn_member_set left = replica->health.have_group_reports; left != 0; left &= left - 1) {
+        struct tn__span report = tn__replica_group_report(replica, (uint32_t)__builtin_ctz(left));
+        struct tn__reported_group reported = tn__group_report_find(report, group->id);
+        if (reported.voters != 0 && !awaits_vote_in(group, reported.voters, reported.version)) {
+            return false;
+        }
+        awaits = awaits || reported.voters != 0;
+    }
+    return awaits;
+}
+
+static bool lacks_vote_in(const struct tn__replica_group *group)
+{
+    if (tn__replica_is_dormant(group)) {
+        return awaits_vote_by_reports(group);
+    }
+    struct tn_log_status status;
+    tn_log_status(group->log, group->replica->now, &status);
+    return is_damaged(&status) ||
+           (status.committed > 0 && awaits_vote_in(group, status.voters, status.configuration));
 }
 
 uint32_t tn__replica_group_without_vote(const struct tn__replica *replica)
@@ -73,13 +101,8 @@ uint32_t tn__replica_group_without_vote(const struct tn__replica *replica)
     uint32_t count = is_listed_as_voter(replica) ? replica->groups_count : 0;
     for (uint32_t i = 0; i < count; i++) {
         const struct tn__replica_group *group = &replica->groups[replica->order[i]];
-        struct tn_log_status status;
-        if (group->presence != TN__GROUP_HERE || !tn__replica_is_relied_on(group) ||
-            tn__replica_is_dormant(group)) {
-            continue;
-        }
-        tn_log_status(group->log, replica->now, &status);
-        if (is_damaged(&status) || awaits_vote_in(group, &status)) {
+        if (group->presence == TN__GROUP_HERE && tn__replica_is_relied_on(group) &&
+            lacks_vote_in(group)) {
             return group->id;
         }
     }
