@@ -108,6 +108,7 @@ _CHECK_PATIENCE_MAX = 8.0
 _CHECK_ROUNDS_MAX = 4  # of silent servers. Then a plain lock is released, for other clients
 _CHECK_SILENCE = 5.0  # but no sooner than this
 _CHECK_LABEL = "check of a durable lock"
+_LATE_MAX = 2  # outstanding renewals of a durable lock
 _PLACE_TTL = 10  # of the key with which a plain client waits in the queue of a durable lock
 _HEAD_SECONDS = 1.0  # at the head of that queue, it first waits so long for the plain lock
 _HEAD_SECONDS_MAX = 4.0
@@ -1007,10 +1008,10 @@ def _answer(response: http.client.HTTPResponse) -> dict:
     return _decode(response.read(), response.status)
 
 
-def _late_answer(response: http.client.HTTPResponse) -> dict:
+def _late_answer(response: http.client.HTTPResponse, field: str = "valid_ms") -> dict:
     """Of a renewal. If it asks for a login, or belongs to one, the renewal is still to be made."""
     with contextlib.suppress(_LoginNeeded):
-        if "valid_ms" in (answer := _answer(response)):
+        if field in (answer := _answer(response)):
             return answer
     raise ConnectionAbortedError("the login is slow")
 
@@ -2459,7 +2460,7 @@ class _Session:
 
 
 class _Home(NamedTuple):
-    """The connection to a lock's member, while others are asked to adopt the lock."""
+    """The connection to a lock's member, while others are asked to adopt or renew the lock."""
     server: _Server
     connection: http.client.HTTPConnection
     sent: float | None  # of the outstanding renewal. None: it was answered, with little time
@@ -2988,6 +2989,9 @@ class _DurableClaim(_ServerClaim):
 
     A lease ends no sooner than its TTL after a renewal was sent. Twice the drift is taken off for
     clocks that run at other rates.
+
+    A holder can't tell a slow server from a frozen one. So it leaves the server after a timeout,
+    but keeps that renewal outstanding. After each further failure it looks for the late answers.
     """
 
     def __init__(self, client: Client, name: str, wait: float | None,
@@ -3004,6 +3008,9 @@ class _DurableClaim(_ServerClaim):
         self._former_lease = max((one.place_lease for one in self._outer_locks), default=0)
         # The create_revisions of earlier writers that may still exist. None: they are not read yet.
         self._writers: list[int] | None = None
+        self._late: list[_Home] = []  # outstanding renewals, the oldest first
+        self._renewed_until = 0.0  # the end of the lease, while the key is still to be read
+        self._slow_until = 0.0  # a TTL after the last slow renewal
 
     def _key(self) -> str:
         return _base64(self._prefix + f"{self._kind}-{self._lease:x}".lstrip("-").encode())
@@ -3013,6 +3020,7 @@ class _DurableClaim(_ServerClaim):
 
     def _ask(self) -> None:
         self._until = 0.0  # the lease may have ended since a failure
+        self._forget_renewals()
         while True:
             self._stop_if_released()
             if now() >= self._renewal_time():
@@ -3057,8 +3065,9 @@ class _DurableClaim(_ServerClaim):
         self._ttl = ttl
         return sent + self._lease_seconds()
 
-    def _renew_lease(self, timeout: float) -> float:
-        answer, sent = self._call("/v3/lease/keepalive", {"ID": str(self._lease)}, timeout)
+    def _renew_lease(self, timeout: float, may_be_late: bool = False) -> float:
+        answer, sent = self._call("/v3/lease/keepalive", {"ID": str(self._lease)}, timeout,
+                                  may_be_late=may_be_late)
         return self._end_of_lease(answer["result"], sent)
 
     def _have_lease(self) -> None:
@@ -3240,16 +3249,63 @@ class _DurableClaim(_ServerClaim):
         self._take()
         return True
 
+    def _renewal_pause(self, left: float) -> float:
+        """A slow store needs longer to change its leader, so its lease is renewed sooner."""
+        return left / 8 if now() < self._slow_until else super()._renewal_pause(left)
+
+    def _renew_held_lease(self) -> float:
+        """The end of the lease, by the answer to this renewal or to an earlier one."""
+        began, timeout, usable = now(), self._step(), self._time_left() - self._margin
+        if self._late and self._on_lost is not None and usable > 0:
+            timeout = min(timeout, max(usable / 2, 0.02))  # to look before on_lost is due
+        try:
+            until = self._renew_lease(timeout, len(self._late) < _LATE_MAX)
+        except (OSError, http.client.HTTPException, _Transient):
+            if self._connection.sock is not None:
+                self._late.append(_Home(self._server, self._connection, began))
+                self._connection = self._server.connect(self._client.timeout)
+            if (until := self._read_late_renewal()) is None:
+                raise
+        finally:
+            if now() - began > self._ttl / 20:
+                self._slow_until = now() + self._ttl
+        self._forget_renewals()
+        return until
+
+    def _read_late_renewal(self) -> float | None:
+        """The newest answer counts, and its server is used again. None: there is no answer. A late
+        refusal only ends that request: the present attempts show whether its reason lasts."""
+        for late in [one for one in reversed(self._late) if one.has_late_answer()]:
+            self._late.remove(late)
+            try:
+                late.connection.sock.settimeout(self._step() / 4)  # the input may be only of TLS
+                with late.connection.getresponse() as response:
+                    lease = _late_answer(response, "result")["result"]
+            except (OSError, http.client.HTTPException, Error) as error:
+                _log.debug('a late renewal of the lock "%s" has failed: %r', self.name, error)
+                late.connection.close()
+                continue
+            self._connection.close()
+            self._server, self._connection = late.server, late.connection
+            return self._end_of_lease(lease, late.sent)
+        return None
+
+    def _forget_renewals(self) -> None:
+        self._renewed_until = 0.0
+        for late in _pop_all(self._late):
+            late.connection.close()
+
     def _renew(self) -> bool:
         """The key is read as well. `tenure unlock --force` writes to it."""
         try:
-            until = self._renew_lease(self._step())
+            until = self._renewed_until = self._renewed_until or self._renew_held_lease()
             pairs = until and self._call("/v3/kv/range", {"key": self._key()},
                                          self._step())[0].get("kvs")
         except Exception as error:
             self._note_failure(error)
             self._fail_over()
             return False
+        self._renewed_until = 0.0
         if not pairs or int(pairs[0]["create_revision"]) != self.token:
             self._until = 0.0
             raise Error("ending", "its lease has ended, or its key was deleted")
@@ -3279,6 +3335,7 @@ class _DurableClaim(_ServerClaim):
 
     def _give_back(self) -> None:
         """The key goes with its lease. A put that is still on its way then fails."""
+        self._forget_renewals()
         if self._has_put or self._former_lease != 0:
             self._repeat_release(self._revoke_all, len(self._client.servers))
         self._lease, self._former_lease, self._has_put = 0, 0, False

@@ -224,6 +224,25 @@ class HttpProxy(Balancer):
                 target.sendall(data)
 
 
+class SlowRenewals(Balancer):
+    """It passes each request on at once, and the answer to a renewal `delay` seconds after that."""
+    delay = 0
+
+    def __init__(self, ports):
+        self.due = {}  # by the connection to a member
+        super().__init__(ports)
+
+    def carry(self, source, target):
+        with contextlib.suppress(OSError):
+            while data := source.recv(65536):
+                if b"POST /v3/lease/keepalive" in data:
+                    self.due[target] = now() + self.delay
+                time.sleep(max(0, self.due.get(source, 0) - now()))
+                target.sendall(data)
+        with contextlib.suppress(OSError):
+            target.shutdown(socket.SHUT_RDWR)
+
+
 def outlast_lease():
     time.sleep(LEASE + 0.5)
 
@@ -355,6 +374,23 @@ def a_lock_outlasts_the_freeze_of_its_member(lock, members):
     yield from outlasts(lock, lambda: members.signal(signal.SIGSTOP, 0))
 
 
+def a_lock_outlasts_renewals_that_are_answered_after_their_timeout(lock, members):
+    """One holder has three slow endpoints, and one a slow balancer. No attempt to renew a durable
+    lock waits for much more than a quarter of the TTL."""
+    proxies = [SlowRenewals([port]) for port in members.client_ports]
+    balancer = SlowRenewals(members.client_ports)
+    holders = [lock.hold(at=",".join(proxy.endpoint for proxy in proxies)),
+               lock.another().hold(at=balancer.endpoint)]
+    for proxy in (*proxies, balancer):
+        proxy.delay = 0.26 * LEASE
+    yield outlast_lease
+    yield outlast_lease
+    assert all(holder.works() for holder in holders)
+    lock.tool("unlock", "--force", lock.name, *["--durable"] * lock.is_durable)
+    yield
+    assert holders[0].await_end() == LOST
+
+
 def a_lock_and_a_leader_outlast_a_partition_with_a_witness(lock, _members):
     """The clients still reach the member that is cut off."""
     members = yield WithWitness
@@ -435,6 +471,7 @@ TRIALS = [
     a_lock_outlasts_the_crash_of_its_member,
     a_lock_outlasts_a_crash_with_an_immediate_restart,
     a_lock_outlasts_the_freeze_of_its_member,
+    a_lock_outlasts_renewals_that_are_answered_after_their_timeout,
     a_lock_and_a_leader_outlast_a_partition_with_a_witness,
     a_forced_release_outlasts_the_crash_of_the_member,
     a_loss_names_the_member_that_is_silent,

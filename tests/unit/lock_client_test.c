@@ -134,11 +134,10 @@ static void the_first_timeout_is_the_reason(void **state)
     assert_string_equal(client.reason.text, "the server");
 }
 
-static void silence_after_a_renewal_of_a_lease_is_the_reason(void **state)
+static void get_durable_lock(uint32_t count)
 {
-    (void)state;
     struct tn__durable_mode own;
-    start(2);
+    start(count);
     client.options.is_durable = true;
     ANSWER(HAS_MAJORITY, 0, OK);
     ANSWER(VOTES, 0, OK);
@@ -147,10 +146,68 @@ static void silence_after_a_renewal_of_a_lease_is_the_reason(void **state)
     ANSWER(PUT_KEY, 0, OK, .token = 7);
     ANSWER(READ_QUEUE, 0, OK, .queue.modes = &own);
     ANSWER(KEEP_ALIVE, 0, OK, .ttl_ns = LEASE);
+}
+
+static void silence_after_a_renewal_of_a_lease_is_the_reason(void **state)
+{
+    (void)state;
+    get_durable_lock(2);
     ANSWER(READ_KEY, 0, TIMEOUT);
     TAKE(TIMEOUT);
     ANSWER(KEEP_ALIVE, 1, UNREACHABLE);
     assert_int_equal(client.reason.why, TN_LOCK_WHY_NO_ANSWER);
+}
+
+static void a_late_renewal_of_a_lease_counts_from_its_request(void **state)
+{
+    (void)state;
+    get_durable_lock(3);
+    ANSWER(READ_KEY, 0, OK, .version = 1);
+    tn_time term_at = tn__lock_client_term_at(&client);
+    TAKE(TIMEOUT);
+    ANSWER(KEEP_ALIVE, 0, TIMEOUT); /* this member is frozen */
+    TAKE(TIMEOUT);
+    struct tn__lock_event late = {.kind = TN_LOCK_GOT_OK, .sent = now, .ttl_ns = LEASE};
+    ANSWER(KEEP_ALIVE, 1, TIMEOUT);
+    assert_true(client.action.resumes && client.action.deadline == now);
+    ANSWER(KEEP_ALIVE, 0, TIMEOUT);
+    TAKE(TIMEOUT);
+    ANSWER(KEEP_ALIVE, 2, UNREACHABLE);
+    expect_call(TN_LOCK_OP_KEEP_ALIVE, 1);
+    assert_true(client.action.resumes && client.action.late_index == 1);
+    late.now = now;
+    tn__lock_client_take(&client, &late);
+    assert_int_equal(client.deadline, late.sent + client.lease_ns);
+    assert_int_equal(client.durable.late_count, 0);
+    assert_in_range(client.action.deadline, now + 1, term_at - 1);
+    ANSWER(READ_KEY, 1, OK, .version = 1);
+    TAKE(TIMEOUT);
+    expect_call(TN_LOCK_OP_KEEP_ALIVE, 1);
+}
+
+static tn_time pause_after_renewal(tn_time answer_ns)
+{
+    TAKE(TIMEOUT);
+    const struct tn__lock_event renewed = {
+        .kind = TN_LOCK_GOT_OK, .sent = now, .now = now + answer_ns, .ttl_ns = LEASE};
+    now = renewed.now;
+    tn__lock_client_take(&client, &renewed);
+    ANSWER(READ_KEY, 0, OK, .version = 1);
+    return client.action.deadline - renewed.sent;
+}
+
+static void a_lease_is_renewed_sooner_while_the_store_is_slow(void **state)
+{
+    (void)state;
+    get_durable_lock(3);
+    ANSWER(READ_KEY, 0, OK, .version = 1);
+    assert_in_range(pause_after_renewal(LEASE / 30), LEASE / 5, LEASE / 3);
+    assert_in_range(pause_after_renewal(LEASE / 15), LEASE / 15, LEASE / 8);
+    for (tn_time end = now + LEASE; client.action.deadline < end - LEASE / 8;) {
+        assert_in_range(pause_after_renewal(0), LEASE / 15, LEASE / 8);
+    }
+    (void)pause_after_renewal(0);
+    assert_in_range(pause_after_renewal(0), LEASE / 5, LEASE / 3);
 }
 
 static void a_new_lock_does_not_continue_one_that_has_expired(void **state)
@@ -591,6 +648,8 @@ int main(void)
         cmocka_unit_test(a_waiter_that_has_moved_releases_both_waits),
         cmocka_unit_test(the_first_timeout_is_the_reason),
         cmocka_unit_test(silence_after_a_renewal_of_a_lease_is_the_reason),
+        cmocka_unit_test(a_late_renewal_of_a_lease_counts_from_its_request),
+        cmocka_unit_test(a_lease_is_renewed_sooner_while_the_store_is_slow),
         cmocka_unit_test(a_new_lock_does_not_continue_one_that_has_expired),
         cmocka_unit_test(a_silent_member_is_left_after_a_tenth),
         cmocka_unit_test(the_late_answer_of_a_renewal_counts),

@@ -225,10 +225,8 @@ static int receive_head(struct tn__http *http, tn_time deadline)
     return status;
 }
 
-/* A witness has done nothing, and never serves this request. So its refusal counts like a
- * connection that is refused, and each command goes on as it does when a member is down. The body
- * of another refusal stays in http->lines for the caller. */
-static int check_for_witness(struct tn__http *http, tn_time deadline)
+/* Receive until the answer is whole, or fills http->lines. */
+static int receive_short_answer(struct tn__http *http, tn_time deadline)
 {
     int status = TN_OK;
     while (status == TN_OK && http->response.state != TN_RESPONSE_DONE &&
@@ -236,6 +234,15 @@ static int check_for_witness(struct tn__http *http, tn_time deadline)
         status =
             tn__http_pump(http, http->lines, TN_HTTP_LINE_BYTES_MAX, &http->line_bytes, deadline);
     }
+    return status;
+}
+
+/* A witness has done nothing, and never serves this request. So its refusal counts like a
+ * connection that is refused, and each command goes on as it does when a member is down. The body
+ * of another refusal stays in http->lines for the caller. */
+static int check_for_witness(struct tn__http *http, tn_time deadline)
+{
+    int status = receive_short_answer(http, deadline);
     json_t *body = status == TN_OK ? json_loadb(http->lines, http->line_bytes, 0, NULL) : NULL;
     const char *error = json_string_value(json_object_get(body, "error"));
     const char *message = json_string_value(json_object_get(body, "message"));
@@ -262,9 +269,12 @@ static int attempt_request(struct tn__http *http, const char *method, const char
         status = send_request(http, method, path, body, deadline);
     }
     if (status == TN_OK) {
+        bool may_be_late = http->allows_late && strcmp(path, TN_HTTP_LOGIN_PATH) != 0;
         status = receive_head(http, deadline);
-        if (status == TN_ERROR_TIMEOUT && http->allows_late &&
-            strcmp(path, TN_HTTP_LOGIN_PATH) != 0) {
+        if (status == TN_OK && may_be_late) { /* the head of a stream may come early */
+            status = receive_short_answer(http, deadline);
+        }
+        if (status == TN_ERROR_TIMEOUT && may_be_late) {
             http->late_sent = answer->sent;
         }
     }
@@ -310,12 +320,7 @@ int tn__http_resume(struct tn__http *http, tn_time deadline, struct tn__http_ans
         return tn__http_fail(http, TN_ERROR_CLOSED, "the connection to %s is closed",
                              http->endpoint);
     }
-    int status = TN_OK;
-    while (status == TN_OK && http->response.state != TN_RESPONSE_DONE &&
-           http->line_bytes < TN_HTTP_LINE_BYTES_MAX) {
-        status =
-            tn__http_pump(http, http->lines, TN_HTTP_LINE_BYTES_MAX, &http->line_bytes, deadline);
-    }
+    int status = receive_short_answer(http, deadline);
     if (status == TN_OK) {
         http->late_sent = 0;
         answer->status = http->response.status;
@@ -325,6 +330,22 @@ int tn__http_resume(struct tn__http *http, tn_time deadline, struct tn__http_ans
         tn__http_abandon(http, status);
     }
     return status;
+}
+
+struct tn__http *tn__http_set_aside(struct tn__http *http)
+{
+    struct tn__http *aside = http->late_sent != 0 ? malloc(sizeof(*aside)) : NULL;
+    char *lines = aside != NULL ? malloc(http->lines_size) : NULL;
+    if (lines == NULL) {
+        free(aside);
+        return NULL;
+    }
+    *aside = *http;
+    aside->own_pool = NULL;
+    aside->wake = aside->second_wake = -1;
+    http->lines = lines;
+    forget_connection(http);
+    return aside;
 }
 
 bool tn__http_login_keep(struct tn__http_login *login, const char *token)

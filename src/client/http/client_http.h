@@ -103,7 +103,7 @@ struct tn__http {
     bool is_witness;       /* a witness has refused the last request */
     bool is_silent;        /* the head of the last answer has not come in time */
     size_t body_bytes_max; /* of an answer: a power of two; at first TN_HTTP_BODY_BYTES_MAX */
-    bool allows_late;      /* a request stays outstanding if the head of its answer is late */
+    bool allows_late;      /* a request stays outstanding if its short answer is late */
     tn_time late_sent;     /* when the outstanding request was sent; 0: there is none */
     struct tn__response response;
     size_t input_start; /* received, not yet decoded: input[start..end) */
@@ -185,6 +185,10 @@ int tn__http_begin(struct tn__http *http, const char *method, const char *path, 
 /* Wait again for the whole outstanding answer. Any other request ends that connection.
  * Errors: as above; TN_ERROR_CLOSED if no request is outstanding. */
 int tn__http_resume(struct tn__http *http, tn_time deadline, struct tn__http_answer *answer);
+
+/* Move the outstanding request and its connection to a new struct, for tn__http_close() and
+ * free(). It must not outlive the pool. NULL: no request is outstanding, or out of memory. */
+struct tn__http *tn__http_set_aside(struct tn__http *http);
 
 /* The whole body of an answer that tn__http_begin() has begun. Errors: as above. */
 int tn__http_rest(struct tn__http *http, tn_time deadline, struct tn__http_answer *answer);

@@ -87,6 +87,17 @@ bool tn__exchange_call(struct tn__exchange *exchange, const char *path, json_t *
     return tn__exchange_result(exchange, result);
 }
 
+bool tn__exchange_resume(struct tn__exchange *exchange, struct tn__http *node, const char *path)
+{
+    struct tn__http_answer late;
+    int result = tn__http_resume(node, exchange->action->deadline, &late);
+    exchange->answer = (struct tn__call_answer){.status = late.status, .sent = late.sent};
+    if (result == TN_OK) {
+        result = tn__call_decode(node, path, &late, &exchange->answer);
+    }
+    return tn__exchange_result(exchange, result);
+}
+
 bool tn__exchange_get(struct tn__exchange *exchange, const char *prefix, const char *table)
 {
     char url[TN_CALL_URL_BYTES];

@@ -41,6 +41,10 @@ bool tn__exchange_log_in(struct tn__exchange *exchange);
 /* Send a POST with `body`, which is taken over, or a GET for NULL. True: `answer` has an object. */
 bool tn__exchange_call(struct tn__exchange *exchange, const char *path, json_t *body);
 
+/* The same for the answer to the outstanding request of `node`, which has that path. The
+ * event's text is that of the exchange's own node. */
+bool tn__exchange_resume(struct tn__exchange *exchange, struct tn__http *node, const char *path);
+
 /* The same for a GET of `prefix`, followed by the lock's name, and by `table` unless it is NULL. */
 bool tn__exchange_get(struct tn__exchange *exchange, const char *prefix, const char *table);
 

@@ -10,6 +10,7 @@
 #include "client/locks/outer.h"
 
 #define TTL_NS_DEFAULT (10 * TN_SECOND)
+#define KEEP_ALIVE_PATH "/v3/lease/keepalive"
 
 /* More watchers would not fit into a request. */
 #define WATCHERS_MAX 1000U
@@ -91,19 +92,46 @@ static void read_status(struct tn__exchange *exchange)
     }
 }
 
+static const json_t *send_keep_alive(struct tn__exchange *exchange, json_t *body)
+{
+    const struct tn__lock_action *action = exchange->action;
+    exchange->node->allows_late = action->may_be_late;
+    const json_t *answer = call(exchange, KEEP_ALIVE_PATH, body);
+    exchange->node->allows_late = false;
+    if (action->may_be_late) {
+        exchange->keeper->late[action->late_index] = tn__http_set_aside(exchange->node);
+    }
+    return answer;
+}
+
+/* A late refusal only ends that request. The present attempts show whether its reason lasts. */
+static const json_t *resume_keep_alive(struct tn__exchange *exchange)
+{
+    const struct tn__call_answer *answer = &exchange->answer;
+    struct tn__http *late = exchange->keeper->late[exchange->action->late_index];
+    if (late == NULL || (tn__exchange_resume(exchange, late, KEEP_ALIVE_PATH) &&
+                         tn__is_refusal(answer->status, answer->json))) {
+        exchange->event.kind = TN_LOCK_GOT_CLOSED;
+    }
+    return exchange->event.kind == TN_LOCK_GOT_OK ? answer->json : NULL;
+}
+
 static void request_lease(struct tn__exchange *exchange)
 {
     const struct tn__keeper_options *options = &exchange->keeper->options;
-    json_t *body = json_pack("{s:I}", "ID", (json_int_t)exchange->action->lease);
+    bool resumes = exchange->action->resumes;
+    json_t *body = resumes ? NULL : json_pack("{s:I}", "ID", (json_int_t)exchange->action->lease);
     const json_t *lease = NULL;
-    if (exchange->action->operation == TN_LOCK_OP_GRANT_LEASE) {
+    if (resumes) {
+        lease = json_object_get(resume_keep_alive(exchange), "result");
+    } else if (exchange->action->operation == TN_LOCK_OP_GRANT_LEASE) {
         bool has_ttl = options->ttl_ns != 0 && options->is_durable;
         tn_time ttl = has_ttl ? options->ttl_ns : TTL_NS_DEFAULT;
         body = tn__json_merge(
             body, json_pack("{s:I}", "TTL", (json_int_t)((ttl + TN_SECOND - 1) / TN_SECOND)));
         lease = call(exchange, "/v3/lease/grant", body);
     } else if (exchange->action->operation == TN_LOCK_OP_KEEP_ALIVE) {
-        lease = json_object_get(call(exchange, "/v3/lease/keepalive", body), "result");
+        lease = json_object_get(send_keep_alive(exchange, body), "result");
     } else if (call(exchange, "/v3/lease/revoke", body) == NULL && exchange->answer.status == 404) {
         exchange->event.kind = TN_LOCK_GOT_NOT_FOUND;
     }

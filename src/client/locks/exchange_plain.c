@@ -149,21 +149,11 @@ static bool send_renewal(struct tn__exchange *exchange)
     return is_answered;
 }
 
-static bool resume_renewal(struct tn__exchange *exchange)
-{
-    struct tn__http_answer late;
-    int result = tn__http_resume(exchange->node, exchange->action->deadline, &late);
-    exchange->answer = (struct tn__call_answer){.status = late.status, .sent = late.sent};
-    if (result == TN_OK) {
-        result = tn__call_decode(exchange->node, "/v1/renew", &late, &exchange->answer);
-    }
-    return tn__exchange_result(exchange, result);
-}
-
 static void renew(struct tn__exchange *exchange)
 {
     const struct tn__call_answer *answer = &exchange->answer;
-    if (!(exchange->action->resumes ? resume_renewal : send_renewal)(exchange)) {
+    if (exchange->action->resumes ? !tn__exchange_resume(exchange, exchange->node, "/v1/renew")
+                                  : !send_renewal(exchange)) {
         return;
     }
     if (answer->status == 200) {

@@ -38,8 +38,20 @@ void tn__keeper_init(struct tn__keeper *keeper, struct tn__caller *caller, const
     tn__lock_client_init(&keeper->client, &client);
 }
 
+static void close_late_renewals(struct tn__keeper *keeper, uint32_t first)
+{
+    for (uint32_t i = first; i < TN_LOCK_LATE_MAX; i++) {
+        if (keeper->late[i] != NULL) {
+            tn__http_close(keeper->late[i]);
+            free(keeper->late[i]);
+            keeper->late[i] = NULL;
+        }
+    }
+}
+
 void tn__keeper_close(struct tn__keeper *keeper)
 {
+    close_late_renewals(keeper, 0);
     tn__http_close(&keeper->stream);
     tn__queue_close(&keeper->queue);
     free(keeper->keys);
@@ -235,6 +247,7 @@ static void prepare_action(struct tn__keeper *keeper, bool is_refused)
     tn__keeper_word_reason(keeper);
     notify(keeper, keeper->hooks.on_action);
     tn__keeper_report(keeper);
+    close_late_renewals(keeper, keeper->client.durable.late_count);
     if (action->closes_stream) {
         close_stream(keeper, failed);
     }

@@ -57,8 +57,9 @@ struct tn__keeper {
     bool is_refused;  /* the last request of the wait has met a final refusal */
     bool is_released; /* a member has confirmed the last release */
     struct tn__http stream;
-    struct tn__route stream_route; /* of the last stream, even if that is closed */
-    struct tn__http *calls;        /* the endpoint that has the lock */
+    struct tn__route stream_route;           /* of the last stream, even if that is closed */
+    struct tn__http *calls;                  /* the endpoint that has the lock */
+    struct tn__http *late[TN_LOCK_LATE_MAX]; /* outstanding renewals of a lease; NULL: none */
     char table[TN_NAME_BYTES_MAX + 1];
 
     /* The last queue of a durable lock that was read, and its revision. */

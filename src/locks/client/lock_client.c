@@ -161,7 +161,7 @@ void tn__lock_client_start(struct tn__lock_client *client, tn_time until, tn_tim
     end_lock_action(client, now);
     client->wait = (struct tn__lock_wait){.begun_at = now, .until = until};
     client->check.rule.has_met = client->turns.is_joining = false;
-    client->turns.pauses_count = client->turns.timeouts_count = 0;
+    client->turns.pauses_count = client->turns.timeouts_count = client->durable.late_count = 0;
     tn__lock_wait_begin(client);
 }
 

@@ -134,8 +134,11 @@ struct tn__lock_durable {
     struct tn__durable_decision turn; /* the *blockers*, by their positions in the last queue */
     tn_time end;                      /* of the attempt's wait */
     tn_time watched_at;
-    enum tn__lock_why loss; /* what the last refresh has found */
-    tn__lock_done *done;    /* of a refresh */
+    enum tn__lock_why loss;                    /* what the last refresh has found */
+    tn__lock_done *done;                       /* of a refresh */
+    tn_time slow_until;                        /* a lease time after the last slow renewal */
+    uint32_t late_count;                       /* outstanding renewals of a holder */
+    uint32_t late_endpoints[TN_LOCK_LATE_MAX]; /* of these, the oldest first */
 };
 
 struct tn__lock_check {

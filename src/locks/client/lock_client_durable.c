@@ -9,12 +9,18 @@
  * keeps its place when it moves, and its renewals are its probes (rule 3).
  *
  * A lease ends no sooner than its TTL after a renewal was sent. Twice the cluster's drift is taken
- * off, because the server's clock may be fast while this one is slow. */
+ * off, because the server's clock may be fast while this one is slow.
+ *
+ * A holder can't tell a slow member from a frozen one. So it leaves the member after a timeout, but
+ * keeps that renewal outstanding. After each further failure it looks for the late answers. */
 #include <stdio.h>
 
 #include "locks/client/lock_client_internal.h"
 
 #define ETCD_DRIFT_PPM 500U /* etcd states none */
+
+/* A renewal is slow if it takes more than this part of the lease time. */
+#define SLOW_RENEWAL_PARTS 20U
 
 static tn__lock_step read_queue_turn, await_deletion;
 
@@ -44,13 +50,11 @@ static void on_own_key(struct tn__lock_client *client, const struct tn__lock_eve
     client->durable.done(client, TN_LOCK_SUCCEEDED);
 }
 
-static void on_lease_refreshed(struct tn__lock_client *client, const struct tn__lock_event *event)
+static void take_refreshed_lease(struct tn__lock_client *client, const struct tn__lock_event *event,
+                                 tn_time read_deadline)
 {
-    if (event->kind != TN_LOCK_GOT_OK) {
-        client->durable.done(client, tn__lock_note_failure(client, event));
-        return;
-    }
     take_lease_ttl(client, event);
+    client->durable.late_count = 0;
     if (client->phase != TN_LOCK_PHASE_WAITING) {
         client->reason.why = TN_LOCK_WHY_NONE; /* only a later failure can explain a loss */
     }
@@ -58,15 +62,70 @@ static void on_lease_refreshed(struct tn__lock_client *client, const struct tn__
         client->durable.loss = TN_LOCK_WHY_LEASE_ENDED;
         client->durable.done(client, TN_LOCK_SUCCEEDED);
     } else {
-        tn__lock_call(client, TN_LOCK_OP_READ_KEY, client->last_call.deadline, on_own_key);
+        tn__lock_call(client, TN_LOCK_OP_READ_KEY, read_deadline, on_own_key);
+    }
+}
+
+static tn__lock_handler on_late_refresh;
+
+/* Look at the first `count` outstanding renewals. The newest comes first, as it gives most time. */
+static void look_for_late_refresh(struct tn__lock_client *client, uint32_t count)
+{
+    if (count == 0) {
+        client->durable.done(client, TN_LOCK_RETRY);
+        return;
+    }
+    struct tn__lock_action *look =
+        tn__lock_call(client, TN_LOCK_OP_KEEP_ALIVE, client->now, on_late_refresh);
+    look->resumes = true;
+    look->late_index = count - 1;
+    look->endpoint = client->durable.late_endpoints[count - 1];
+}
+
+/* The host passes the new deadline on after the refresh, so the read must end in the old time. */
+static void on_late_refresh(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    if (event->kind != TN_LOCK_GOT_OK) {
+        look_for_late_refresh(client, client->last_call.late_index);
+        return;
+    }
+    client->options.endpoints->current = client->home = client->last_call.endpoint;
+    client->renewal.begun_at = event->sent;
+    take_refreshed_lease(client, event,
+                         client->now + tn__lock_left(client, tn__lock_client_term_at(client)) / 2);
+}
+
+static void on_lease_refreshed(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    struct tn__lock_durable *durable = &client->durable;
+    if (client->now - client->called_at > client->lease_ns / SLOW_RENEWAL_PARTS) {
+        durable->slow_until = client->now + client->lease_ns;
+    }
+    if (event->kind == TN_LOCK_GOT_OK) {
+        take_refreshed_lease(client, event, client->last_call.deadline);
+        return;
+    }
+    uint32_t earlier_count = durable->late_count;
+    if (event->kind == TN_LOCK_GOT_TIMEOUT && client->last_call.may_be_late) {
+        durable->late_endpoints[durable->late_count++] = client->last_call.endpoint;
+    }
+    if (tn__lock_note_failure(client, event) == TN_LOCK_RETRY) {
+        look_for_late_refresh(client, earlier_count);
+    } else {
+        durable->done(client, TN_LOCK_FAILED);
     }
 }
 
 void tn__lock_durable_refresh(struct tn__lock_client *client, tn_time deadline, tn__lock_done *done)
 {
-    client->durable.loss = TN_LOCK_WHY_NONE;
-    client->durable.done = done;
-    tn__lock_call(client, TN_LOCK_OP_KEEP_ALIVE, deadline, on_lease_refreshed);
+    struct tn__lock_durable *durable = &client->durable;
+    durable->loss = TN_LOCK_WHY_NONE;
+    durable->done = done;
+    struct tn__lock_action *renew =
+        tn__lock_call(client, TN_LOCK_OP_KEEP_ALIVE, deadline, on_lease_refreshed);
+    renew->may_be_late =
+        client->phase == TN_LOCK_PHASE_HOLDING && durable->late_count < TN_LOCK_LATE_MAX;
+    renew->late_index = durable->late_count;
 }
 
 /* ---- The watch ------------------------------------------------------------------------------- */

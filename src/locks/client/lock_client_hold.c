@@ -474,6 +474,7 @@ static bool adopts_at_once(const struct tn__lock_client *client)
 
 /* Renew after a third of the usable time, and early enough for an adoption. Do it sooner after a
  * failure, and while little time is left, because the answer or the member's own renewal was late.
+ * A slow store needs longer to change its leader, so its lease is renewed sooner, too.
  * The wait counts from the start of the last attempt, so a slow attempt is followed at once. */
 static void plan_lock_renewal(struct tn__lock_client *client)
 {
@@ -482,7 +483,8 @@ static void plan_lock_renewal(struct tn__lock_client *client)
     tn_time left = term_at - tn__smaller(begun_at, term_at);
     bool is_urgent =
         client->reason.why != TN_LOCK_WHY_NONE || term_at < client->now + client->margin / 2 * 3;
-    tn_time wait = is_urgent ? tn__smaller(left / 8, HOLD_RETRY_NS_MAX) : left / 3;
+    bool is_slow = client->options.is_durable && client->now < client->durable.slow_until;
+    tn_time wait = is_urgent ? tn__smaller(left / 8, HOLD_RETRY_NS_MAX) : left / (is_slow ? 8 : 3);
     if (client->session.is_adoptable) {
         tn_time reserve_ns = client->session.usual_ns / 100 * HOLD_RESERVE_PERCENT;
         wait = tn__smaller(wait, tn__larger(left - tn__smaller(left, reserve_ns), left / 8));

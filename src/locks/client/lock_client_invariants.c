@@ -32,7 +32,11 @@ static void check_client_action(const struct tn__lock_client *client)
     } else {
         tn_assert(action->deadline != TN_TIME_NEVER);
     }
-    if (action->resumes || action->yields_to_renewal) {
+    tn_assert(client->durable.late_count <=
+              (client->phase == TN_LOCK_PHASE_HOLDING ? TN_LOCK_LATE_MAX : 0));
+    if (action->resumes && client->options.is_durable) {
+        tn_assert(action->late_index < client->durable.late_count);
+    } else if (action->resumes || action->yields_to_renewal) {
         tn_assert(client->session.link == TN_HOME_IS_LATE);
         tn_assert((action->disconnects >> client->home & 1U) == 0);
     }

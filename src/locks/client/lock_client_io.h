@@ -6,7 +6,9 @@
  * A holder's new session replaces its stream with the answer OK, and not before.
  *
  * A renewal that `may_be_late` stays *outstanding* after its timeout, until its connection is
- * closed or gets another request.
+ * closed or gets another request. The host sets the connection of such a KEEP_ALIVE aside, at
+ * `late_index`, so that the endpoint's next request gets another one. It closes those from the
+ * client's `durable.late_count` on.
  *
  * The host sends a request that `yields_to_renewal` only after a first round trip with the member
  * on the new connection. If the outstanding answer arrives before that, the event is CANCELLED. */
@@ -22,6 +24,7 @@
 
 #define TN_LOCK_ID_BYTES 64U
 #define TN_LOCK_ERROR_BYTES 32U
+#define TN_LOCK_LATE_MAX 2U /* outstanding renewals of a lease; each needs a descriptor */
 /* A sentence may have the lock's name twice, as it quotes the server. */
 #define TN_LOCK_TEXT_BYTES (2 * TN_LOCK_NAME_BYTES_MAX + 1024)
 
@@ -93,8 +96,9 @@ struct tn__lock_action {
     bool uses_stream;       /* send the request on the stream's connection */
     bool yields_to_renewal; /* OPEN_SESSION: see above */
     bool names_lock;        /* RELEASE: add the name, so that each member drops the lock */
-    bool may_be_late;       /* RENEW: it stays outstanding after a timeout */
-    bool resumes; /* RENEW: send nothing, and read the outstanding answer. CLOSED: there is none */
+    bool may_be_late;       /* RENEW, KEEP_ALIVE: it stays outstanding after a timeout */
+    bool resumes; /* these two: send nothing, and read the outstanding answer. CLOSED: none is */
+    uint32_t late_index; /* KEEP_ALIVE, with one of these flags */
     char id[TN_LOCK_ID_BYTES];
     tn_time wait_ns;
     int64_t lease;

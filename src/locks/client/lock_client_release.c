@@ -138,7 +138,7 @@ void tn__lock_release(struct tn__lock_client *client, tn__lock_step *then)
 {
     client->phase = TN_LOCK_PHASE_RELEASING;
     client->release = (struct tn__lock_release){.end = client->now + LOCK_RELEASE_NS, .then = then};
-    client->asked = 0;
+    client->asked = client->durable.late_count = 0;
     if (tn__lock_revoke_spare_key(client)) {
         return;
     }

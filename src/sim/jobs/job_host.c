@@ -52,10 +52,19 @@ static void close_stream(struct tn__job *job)
 
 static void drop_late_renewal(struct tn__job *job, uint32_t endpoints)
 {
-    if (job->late != NULL && (endpoints >> job->late->action.endpoint & 1U) != 0) {
-        job->connected &= ~(1U << job->late->action.endpoint);
-        hang_up(job->late, false);
-        job->late = NULL;
+    struct tn__job_request *late = job->late[0];
+    if (!job->plan.is_durable && late != NULL && (endpoints >> late->action.endpoint & 1U) != 0) {
+        job->connected &= ~(1U << late->action.endpoint);
+        hang_up(late, false);
+        job->late[0] = NULL;
+    }
+}
+
+static void close_late_renewals(struct tn__job *job, uint32_t first, bool is_hidden)
+{
+    for (uint32_t i = first; i < TN_LOCK_LATE_MAX; i++) {
+        hang_up(job->late[i], is_hidden);
+        job->late[i] = NULL;
     }
 }
 
@@ -144,8 +153,9 @@ static void pass_event(struct tn__job *job, struct tn__lock_event event)
 {
     struct tn__job_request *call = job->call;
     if (call != NULL && call->action.may_be_late && event.kind == TN_LOCK_GOT_TIMEOUT) {
-        job->late = call;
-        job->late_answer = NULL;
+        job->late[call->action.late_index] = call;
+        job->late_answers[call->action.late_index] = NULL;
+        job->connected &= job->plan.is_durable ? ~(1U << call->action.endpoint) : UINT32_MAX;
     } else if (call != NULL && call->action.uses_stream &&
                job->client.phase == TN_LOCK_PHASE_HOLDING) {
         replace_job_session(job, event.kind == TN_LOCK_GOT_OK);
@@ -169,8 +179,8 @@ static void pass_event(struct tn__job *job, struct tn__lock_event event)
 
 static bool must_yield(const struct tn__job *job)
 {
-    return job->call != NULL && job->call->is_connecting && job->late != NULL &&
-           job->late_answer != NULL;
+    return job->call != NULL && job->call->is_connecting && job->late[0] != NULL &&
+           job->late_answers[0] != NULL;
 }
 
 /* The action's deadline has come, or an event of the stream waits for it. */
@@ -179,17 +189,18 @@ static void wake(void *context, uint64_t unused)
     (void)unused;
     struct tn__job *job = context;
     struct tn__lock_event event = {.kind = TN_LOCK_GOT_TIMEOUT};
+    uint32_t late = job->client.action.late_index;
     if (job->inbox != NULL && job->client.action.listens) {
         event = job->inbox->event;
         job->inbox = job->inbox->next;
     } else if (must_yield(job)) {
         event.kind = TN_LOCK_GOT_CANCELLED;
-    } else if (job->client.action.resumes && job->late == NULL) {
+    } else if (job->client.action.resumes && job->late[late] == NULL) {
         event.kind = TN_LOCK_GOT_CLOSED;
-    } else if (job->client.action.resumes && job->late_answer != NULL) {
-        event = job->late_answer->event;
+    } else if (job->client.action.resumes && job->late_answers[late] != NULL) {
+        event = job->late_answers[late]->event;
         drop_late_renewal(job, event.kind < TN_LOCK_GOT_OK ? UINT32_MAX : 0);
-        job->late = NULL;
+        job->late[late] = NULL;
     } else if (job->call != NULL) {
         job->timeouts_counts[job->call->process]++;
         event.text = job->jobs->world->now <= job->call->answerable_at ? TN_JOBS_HASTY : NULL;
@@ -221,13 +232,14 @@ static void receive(void *context, uint64_t unused)
     (void)unused;
     struct tn__job_message *message = context;
     struct tn__job *job = message->request->job;
+    const struct tn__lock_action *action = &message->request->action;
     if (message->request == job->call && job->call->is_connecting &&
         message->event.kind == TN_LOCK_GOT_OK) {
         send_after_connecting(job->call);
     } else if (message->request == job->call) {
         pass_event(job, message->event);
-    } else if (message->request == job->late) {
-        job->late_answer = message;
+    } else if (action->may_be_late && message->request == job->late[action->late_index]) {
+        job->late_answers[action->late_index] = message;
         plan_wake(job);
     } else if (message->request == job->stream && !message->request->is_closed) {
         struct tn__job_message **end = &job->inbox;
@@ -267,9 +279,9 @@ static void stop_own_command(struct tn__job *job)
 static void kill_program(struct tn__job *job)
 {
     hang_up(job->call, true);
-    hang_up(job->late, true);
+    close_late_renewals(job, 0, true);
     hang_up(job->stream, true);
-    job->call = job->late = NULL;
+    job->call = NULL;
     job->is_active = false;
     close_stream(job);
     plan_wake(job);
@@ -335,6 +347,9 @@ static void carry_out(struct tn__job *job)
     job->is_unchecked |= (action->warnings & TN_LOCK_WARN_UNCHECKED) != 0;
     job->connected &= ~action->disconnects;
     drop_late_renewal(job, job->is_active ? action->disconnects : UINT32_MAX);
+    if (job->plan.is_durable) {
+        close_late_renewals(job, job->client.durable.late_count, false);
+    }
     if (action->closes_stream) {
         close_stream(job);
     }

@@ -90,8 +90,8 @@ struct tn__job {
     uint32_t connected; /* the set of endpoints */
     uint32_t balanced;  /* the process of the balancer's newest connection */
     struct tn__job_request *call;
-    struct tn__job_request *late; /* the outstanding renewal */
-    struct tn__job_message *late_answer;
+    struct tn__job_request *late[TN_LOCK_LATE_MAX]; /* outstanding renewals; a plain lock has one */
+    struct tn__job_message *late_answers[TN_LOCK_LATE_MAX];
     struct tn__job_request *stream;
     struct tn__job_message *inbox; /* events of the stream that have arrived, the oldest first */
     const struct tn__etcd_txn_response *queue; /* the last one that was read */
