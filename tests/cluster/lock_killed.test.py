@@ -5,12 +5,15 @@ A successor waits for less than the time that the killed holder had left. So a l
 was released, and has not run out.
 """
 # timeout: 240
+import contextlib
 import os
 import pathlib
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
+import threading
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "house")]
@@ -100,7 +103,45 @@ def waiters(here):
     holder.tool.kill()
     has_got_it = wait_for(lambda: "locked by sleeper" in who("unread", *here))
     waiter.kill()
-    suite.check("a_grant_that_was_never_read_is_released", has_got_it and is_free("unread", *here))
+    check_release("a_grant_that_was_never_read_is_released", "unread", has_got_it, here)
+
+
+def check_release(check, name, has_got_it, here):
+    suite.check(check, has_got_it and is_free(name, *here),
+                f"it was {'not released' if has_got_it else 'never granted'}: {who(name, *here)}")
+
+
+def unanswered(port, here):
+    """The member grants the lock, but the tool gets no byte of the answer, not even an id."""
+    for ending in (signal.SIGKILL, signal.SIGINT):
+        name = f"unanswered-{ending.name}"
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            listener.settimeout(cluster.PATIENCE)
+            proxy = f"127.0.0.1:{listener.getsockname()[1]}"
+            tool = lock(name, "--label", "deaf", "--timeout", "60s", "--endpoints", proxy, "--",
+                        "true")
+            near, far = listener.accept()[0], socket.create_connection(("127.0.0.1", port))
+            threading.Thread(target=carry, args=(near, far), daemon=True).start()
+            threading.Thread(target=pass_on, args=(listener.dup(), port), daemon=True).start()
+            has_got_it = wait_for(lambda n=name: "locked by deaf" in who(n, *here))
+            tool.send_signal(ending)
+            check_release(f"an_acquire_without_an_answer_is_released: {ending.name}", name,
+                          has_got_it, here)
+
+
+def carry(source, target):
+    with contextlib.suppress(OSError):
+        while data := source.recv(65536):
+            target.sendall(data)
+        target.shutdown(socket.SHUT_WR)
+
+
+def pass_on(listener, port):
+    listener.settimeout(None)
+    while True:
+        ends = listener.accept()[0], socket.create_connection(("127.0.0.1", port))
+        for pair in (ends, ends[::-1]):
+            threading.Thread(target=carry, args=pair, daemon=True).start()
 
 
 def at_least(here):
@@ -164,6 +205,7 @@ def main():
     here, there = (["--endpoints", members.endpoint(i)] for i in (0, 1))
     each_kind(here, there)
     waiters(here)
+    unanswered(members.client_ports[0], here)
     at_least(here)
     server_hangs(members, here)
     server_stops(members, there)

@@ -122,6 +122,38 @@ static void a_waiter_that_has_moved_releases_both_waits(void **state)
     assert_int_equal(client.reason.why, TN_LOCK_WHY_GIVEN_UP);
 }
 
+static void find_and_release_the_grant(void)
+{
+    assert_int_equal(client.action.wait_ns, 0);
+    ANSWER(OPEN_SESSION, 0, OK);
+    TAKE(QUEUED, .is_of_stream = true, .id = "b");
+    grant(7);
+    assert_string_equal(client.action.id, "a");
+    ANSWER(RELEASE, 0, OK);
+    assert_int_equal(client.action.kind, TN_LOCK_DO_NOTHING);
+}
+
+static void an_acquire_without_an_answer_is_withdrawn(void **state)
+{
+    (void)state;
+    start(1);
+    const struct tn__lock_claim claim = tn__lock_client_claim(&client);
+    ANSWER(OPEN_SESSION, 0, CANCELLED);
+    find_and_release_the_grant();
+
+    const struct tn__lock_client_options options = client.options;
+    assert_false(tn__lock_claim_is_empty(&claim));
+    tn__lock_client_init(&client, &options);
+    tn__lock_client_inherit(&client, &claim);
+    tn__lock_client_release(&client, now);
+    find_and_release_the_grant();
+
+    start(1); /* this acquire is never sent */
+    tn__lock_client_take(&client,
+                         &(struct tn__lock_event){.kind = TN_LOCK_GOT_CANCELLED, .now = now});
+    assert_int_equal(client.action.kind, TN_LOCK_DO_NOTHING);
+}
+
 static void the_first_timeout_is_the_reason(void **state)
 {
     (void)state;
@@ -646,6 +678,7 @@ int main(void)
         cmocka_unit_test(a_short_wait_ends_in_time_if_no_endpoint_answers),
         cmocka_unit_test(a_waiter_stays_while_no_other_member_is_better),
         cmocka_unit_test(a_waiter_that_has_moved_releases_both_waits),
+        cmocka_unit_test(an_acquire_without_an_answer_is_withdrawn),
         cmocka_unit_test(the_first_timeout_is_the_reason),
         cmocka_unit_test(silence_after_a_renewal_of_a_lease_is_the_reason),
         cmocka_unit_test(a_late_renewal_of_a_lease_counts_from_its_request),

@@ -157,12 +157,11 @@ static int exchange(struct tn__http *node, const struct tn__call_request *reques
     if (result == TN_OK && !streams) {
         result = tn__http_rest(node, deadline, &got);
     }
-    *answer = (struct tn__call_answer){0};
+    *answer = (struct tn__call_answer){.sent = got.sent};
     if (result != TN_OK) {
         return result;
     }
     answer->status = got.status;
-    answer->sent = got.sent;
     if (request->pairs != NULL && got.status == 200 &&
         tn__pairs_begin(request->pairs, got.body, got.body_bytes)) {
         answer->json = json_object();

@@ -264,8 +264,8 @@ static int attempt_request(struct tn__http *http, const char *method, const char
     tn__response_init(&http->response);
     tn__http_report_wait(http);
     int status = tn__http_connect(http, deadline);
-    answer->sent = tn__clock_now();
     if (status == TN_OK) {
+        answer->sent = tn__clock_now();
         status = send_request(http, method, path, body, deadline);
     }
     if (status == TN_OK) {

@@ -185,6 +185,11 @@ static void rate_called_endpoint(struct tn__lock_client *client, const struct tn
     }
 }
 
+static bool is_acquire(enum tn__lock_operation operation)
+{
+    return operation == TN_LOCK_OP_OPEN_SESSION || operation == TN_LOCK_OP_ACQUIRE;
+}
+
 void tn__lock_client_take(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
     tn__lock_handler *handler = client->handler;
@@ -197,6 +202,9 @@ void tn__lock_client_take(struct tn__lock_client *client, const struct tn__lock_
     if (event->kind != TN_LOCK_GOT_CANCELLED || client->phase == TN_LOCK_PHASE_HOLDING) {
         handler(client, event);
     } else if (client->phase == TN_LOCK_PHASE_WAITING) {
+        if (ends_call && is_acquire(client->last_call.operation) && event->sent == 0) {
+            client->session.lacks_wait_id = false;
+        }
         tn__lock_note(client, TN_LOCK_WHY_GIVEN_UP, NULL);
         tn__lock_withdraw(client);
     } else {
@@ -211,7 +219,8 @@ void tn__lock_client_release(struct tn__lock_client *client, tn_time now)
 {
     tn_assert(client->action.kind == TN_LOCK_DO_NOTHING || client->action.kind == TN_LOCK_DO_HOLD);
     end_lock_action(client, now);
-    tn__lock_release(client, tn__lock_finish);
+    tn__lock_release(client,
+                     client->session.lacks_wait_id ? tn__lock_withdraw_claim : tn__lock_finish);
 }
 
 tn_time tn__lock_client_term_at(const struct tn__lock_client *client)
@@ -227,6 +236,7 @@ struct tn__lock_claim tn__lock_client_claim(const struct tn__lock_client *client
         .is_locked = client->state == TN_GRANT_LOCKED,
         .is_adoptable = session->is_adoptable,
         .may_be_adopted = session->may_be_adopted,
+        .lacks_wait_id = session->lacks_wait_id,
         .endpoint = waits ? client->options.endpoints->current : client->home,
         .lease = client->lease,
         .deadline = client->deadline,
@@ -247,6 +257,7 @@ void tn__lock_client_inherit(struct tn__lock_client *client, const struct tn__lo
     client->deadline = claim->deadline;
     client->session.is_adoptable = claim->is_adoptable;
     client->session.may_be_adopted = claim->may_be_adopted;
+    client->session.lacks_wait_id = claim->lacks_wait_id;
     memcpy(client->request_id, claim->request_id, sizeof(client->request_id));
     tn__lock_copy_id(client->id, claim->id);
 }

@@ -19,6 +19,7 @@
  *      repetition would meet.
  *   3  A waiter probes its member, and leaves it only for a member that answers.
  *   4  A waiter that gives up releases its wait, because a proxy may hide a closed connection.
+ *      If it has not read the id of the wait yet, it first repeats the acquire to get that id.
  *   5  A request id or a lease is not used again after a release, which may arrive late.
  *   6  The last renewals have little time, so their timeouts are not the reason for a loss.
  *   7  A move or an adoption changes `id`, but not `token`. It prolongs the lock only if its answer
@@ -111,6 +112,7 @@ struct tn__lock_session {
     uint32_t waits_count;
     char waits[TN_LOCK_WAITS_MAX][TN_LOCK_ID_BYTES]; /* that a member may have; the newest last */
     bool is_queued;                                  /* the newest one is of this session */
+    bool lacks_wait_id;  /* the acquire of this attempt may be sent, and no answer has named it */
     bool has_moved;      /* `id` can't be renewed, but the lock may have a new one */
     bool must_follow;    /* the next renewal repeats the acquire at another endpoint */
     uint32_t successor;  /* that endpoint + 1; 0: the next one */
@@ -242,6 +244,7 @@ struct tn__lock_claim {
     bool is_locked;
     bool is_adoptable;
     bool may_be_adopted;
+    bool lacks_wait_id;
     uint32_t endpoint;
     int64_t lease;
     tn_time deadline;
@@ -250,6 +253,11 @@ struct tn__lock_claim {
 };
 
 struct tn__lock_claim tn__lock_client_claim(const struct tn__lock_client *client);
+
+static inline bool tn__lock_claim_is_empty(const struct tn__lock_claim *claim)
+{
+    return claim->lease == 0 && claim->id[0] == '\0' && !claim->lacks_wait_id;
+}
 
 /* Give the claim to an idle client, for tn__lock_client_release(). */
 void tn__lock_client_inherit(struct tn__lock_client *client, const struct tn__lock_claim *claim);

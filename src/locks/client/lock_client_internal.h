@@ -98,6 +98,10 @@ bool tn__lock_probe_next(struct tn__lock_client *client, enum tn__lock_operation
 
 tn__lock_step tn__lock_plain_attempt, tn__lock_durable_attempt;
 
+/* A member has named the wait of this session, or has ended it. */
+void tn__lock_remember_wait(struct tn__lock_session *session, const char *id);
+void tn__lock_forget_wait(struct tn__lock_session *session);
+
 /* Renew the lease, and read the own key. Sets `durable.loss`. */
 void tn__lock_durable_refresh(struct tn__lock_client *client, tn_time deadline,
                               tn__lock_done *done);
@@ -146,5 +150,8 @@ void tn__lock_release(struct tn__lock_client *client, tn__lock_step *then);
 
 /* End a wait that has failed, and finish. */
 tn__lock_step tn__lock_withdraw;
+
+/* The same for the wait of a killed client. No user waits for that, so it has more time. */
+tn__lock_step tn__lock_withdraw_claim;
 
 #endif

@@ -88,7 +88,9 @@ static void check_client_request(const struct tn__lock_client *client)
     case TN_LOCK_OP_OPEN_SESSION:
     case TN_LOCK_OP_ACQUIRE:
         tn_assert(!tn__lock_is_in_queue(client));
-        tn_assert(waits || (call->wait_ns == 0 && client->state == TN_GRANT_LOCKED));
+        tn_assert(waits || call->wait_ns == 0);
+        tn_assert(waits || client->state == TN_GRANT_LOCKED ||
+                  (client->phase == TN_LOCK_PHASE_RELEASING && call->id[0] == '\0'));
         tn_assert(call->id[0] == '\0' || (has_own_id && client->session.may_be_adopted));
         break;
     case TN_LOCK_OP_RENEW: /* a waiter's renewal is a probe */

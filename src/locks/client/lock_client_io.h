@@ -197,7 +197,7 @@ struct tn__lock_queue {
 struct tn__lock_event {
     enum tn__lock_event_kind kind;
     tn_time now;
-    tn_time sent; /* of an answer: no later than the sending of its request */
+    tn_time sent; /* no later than the sending of the request; 0: it was not sent */
     bool is_of_stream;
     bool is_witness;      /* UNREACHABLE: a witness has refused the request */
     bool is_owner_silent; /* UNAVAILABLE: the member that has the id does not answer this one */

@@ -25,7 +25,7 @@ static tn__lock_step await_session;
 
 /* ---- The ids of waits ------------------------------------------------------------------------ */
 
-static void remember_wait(struct tn__lock_session *session, const char *id)
+void tn__lock_remember_wait(struct tn__lock_session *session, const char *id)
 {
     if (session->waits_count == TN_LOCK_WAITS_MAX) {
         session->waits_count--;
@@ -33,10 +33,10 @@ static void remember_wait(struct tn__lock_session *session, const char *id)
     }
     tn__lock_copy_id(session->waits[session->waits_count++], id);
     session->is_queued = true;
+    session->lacks_wait_id = false;
 }
 
-/* The member has ended the wait of this session. */
-static void forget_wait(struct tn__lock_session *session)
+void tn__lock_forget_wait(struct tn__lock_session *session)
 {
     session->waits_count -= session->is_queued;
     session->is_queued = false;
@@ -91,7 +91,7 @@ static void on_acquire_outcome(struct tn__lock_client *client, const struct tn__
 {
     switch (event->kind) {
     case TN_LOCK_GOT_GRANTED:
-        forget_wait(&client->session);
+        tn__lock_forget_wait(&client->session);
         client->deadline =
             (event->is_of_stream ? client->session.sent : event->sent) + event->valid_ns;
         client->lease_ns = event->ttl_ns;
@@ -250,7 +250,7 @@ static void on_waiter_event(struct tn__lock_client *client, const struct tn__loc
     session->heard_at = client->now;
     if (kind == TN_LOCK_GOT_QUEUED) {
         client->turns.reads_early = event->valid_ns == 0 && tn__lock_may_join(client);
-        remember_wait(session, event->id);
+        tn__lock_remember_wait(session, event->id);
         session->probe_ns =
             tn__smaller(tn__larger(session->probe_ns, event->valid_ns / 4), SESSION_PROBE_NS_MAX);
         await_session(client);
@@ -258,12 +258,12 @@ static void on_waiter_event(struct tn__lock_client *client, const struct tn__loc
         ask_if_it_grants(client, on_health_when_alive);
         client->action.listens = true;
     } else if (kind == TN_LOCK_GOT_GRANTED && client->options.is_detached) {
-        forget_wait(session);
-        remember_wait(session, event->id);
+        tn__lock_forget_wait(session);
+        tn__lock_remember_wait(session, event->id);
         acquire_detached(client);
     } else if (tn__lock_ends_acquire(event)) {
         if (tn__lock_is_answer(event)) {
-            forget_wait(session);
+            tn__lock_forget_wait(session);
         }
         on_acquire_outcome(client, event);
     } else {
@@ -293,6 +293,7 @@ static void on_session_opened(struct tn__lock_client *client, const struct tn__l
 
 static void send_first_acquire(struct tn__lock_client *client)
 {
+    client->session.lacks_wait_id = true;
     if (client->options.is_detached && client->wait.span_ns == 0) {
         acquire_detached(client);
         return;

@@ -144,7 +144,7 @@ void tn__lock_release(struct tn__lock_client *client, tn__lock_step *then)
     }
     if (client->lease != 0) {
         revoke_lock_lease(client, NULL);
-    } else if (!client->options.is_durable &&
+    } else if (!client->options.is_durable && client->id[0] != '\0' &&
                (client->state == TN_GRANT_LOCKED || client->state == TN_GRANT_ENDING)) {
         release_lock_id(client, on_first_release);
     } else {
@@ -182,6 +182,44 @@ static void on_wait_released(struct tn__lock_client *client, const struct tn__lo
     release_newest_wait(client);
 }
 
+/* The repeated acquire does not wait. It names the grant of the first one, or ends its wait. */
+static void on_repeated_acquire(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    struct tn__lock_session *session = &client->session;
+    bool is_over = tn__lock_ends_acquire(event);
+    if (is_over && tn__lock_is_answer(event)) {
+        tn__lock_forget_wait(session);
+    }
+    if (event->kind == TN_LOCK_GOT_QUEUED || event->kind == TN_LOCK_GOT_GRANTED) {
+        tn__lock_remember_wait(session, event->id);
+    }
+    if (is_over) {
+        release_newest_wait(client);
+    } else {
+        tn__lock_listen(client, session->end, on_repeated_acquire);
+    }
+}
+
+static void release_waits(struct tn__lock_client *client, tn_time span_ns)
+{
+    struct tn__lock_session *session = &client->session;
+    client->phase = TN_LOCK_PHASE_RELEASING;
+    client->release = (struct tn__lock_release){.end = client->now + span_ns};
+    client->asked = 0;
+    if (session->lacks_wait_id) {
+        session->lacks_wait_id = false;
+        session->end = client->now + span_ns / 4 * 3;
+        tn__lock_call(client, TN_LOCK_OP_OPEN_SESSION, session->end, on_repeated_acquire);
+    } else {
+        release_newest_wait(client);
+    }
+}
+
+void tn__lock_withdraw_claim(struct tn__lock_client *client)
+{
+    release_waits(client, LOCK_RELEASE_NS);
+}
+
 void tn__lock_withdraw(struct tn__lock_client *client)
 {
     client->action.closes_stream = true;
@@ -191,8 +229,5 @@ void tn__lock_withdraw(struct tn__lock_client *client)
         return;
     }
     tn_time span = tn__smaller(LOCK_WITHDRAW_NS_MIN + 8 * client->session.trip_ns, LOCK_RELEASE_NS);
-    client->phase = TN_LOCK_PHASE_RELEASING;
-    client->release = (struct tn__lock_release){.end = client->now + span};
-    client->asked = 0;
-    release_newest_wait(client);
+    release_waits(client, span);
 }

@@ -229,6 +229,7 @@ static void accept_lock_grant(struct tn__lock_client *client)
 void tn__lock_attempt_end(struct tn__lock_client *client, enum tn__lock_outcome outcome)
 {
     const struct tn__lock_wait *wait = &client->wait;
+    client->session.lacks_wait_id = false;
     if (tn__lock_turn_takes(client, outcome)) {
         return;
     }
@@ -257,6 +258,7 @@ void tn__lock_wait_reset(struct tn__lock_client *client)
 void tn__lock_wait_move(struct tn__lock_client *client, uint32_t endpoint)
 {
     client->options.endpoints->current = endpoint;
+    client->session.lacks_wait_id = false;
     begin_lock_round(client);
 }
 

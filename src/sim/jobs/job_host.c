@@ -402,7 +402,8 @@ void tn__job_cancel(struct tn__job *job)
     if (job->is_running) {
         end_command(job, false);
     } else if (job->is_active && job->client.phase != TN_LOCK_PHASE_RELEASING) {
-        pass_event(job, (struct tn__lock_event){.kind = TN_LOCK_GOT_CANCELLED});
+        tn_time sent = job->call != NULL ? job->call->sent : 0;
+        pass_event(job, (struct tn__lock_event){.kind = TN_LOCK_GOT_CANCELLED, .sent = sent});
     }
 }
 
@@ -419,7 +420,7 @@ void tn__job_orphan(struct tn__job *job)
     hang_up(job->call, false);
     hang_up(job->stream, false);
     tn__job_kill(job);
-    if (claim.lease != 0 || claim.id[0] != '\0') {
+    if (!tn__lock_claim_is_empty(&claim)) {
         job->connected = 0;
         tn__lock_client_init(&job->client, &options);
         tn__lock_client_inherit(&job->client, &claim);

@@ -74,8 +74,7 @@ static void execute(void *context)
     struct tn__tool_lock *lock = context;
     struct tn__tool *tool = lock->tool;
     const struct version *last = atomic_load(&lock->will->valid);
-    if (last == NULL || (last->claim.lease == 0 && last->claim.id[0] == '\0') ||
-        !await_at_least(last)) {
+    if (last == NULL || tn__lock_claim_is_empty(&last->claim) || !await_at_least(last)) {
         return;
     }
     lock->will = NULL;

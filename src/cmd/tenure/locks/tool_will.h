@@ -7,7 +7,8 @@
  * descendant is reaped (G7), and then releases as the tool would have done.
  *
  * Invariants
- *   1  A lease is in the will before its grant is sent, so a waiter's key is removed too.
+ *   1  A lease is in the will before its grant is sent, so a waiter's key is removed too. So
+ *      is the request id of a plain lock, by which the guardian finds a grant that was never read.
  *   2  The will names only locks of this process, by their ids. An outdated will releases nothing.
  *   3  A lock that is meant to outlive the tool is not in the will: see tn__will_cancel().
  *   4  The guardian never renews, and waits at most until the end of the granted time. It has the
