@@ -114,6 +114,20 @@ def bench(members, operation, *flags):
     members.wait_ready()
 
 
+def bench_kubernetes(members):
+    """The first member also has the leases, the compactions and the lists."""
+    run = cluster.start([cluster.TENURE, "bench", "kubernetes", "--factor", "0.05", "--duration",
+                         "4s", "--json", "--timeout", "30s", "--endpoints", members.endpoints],
+                        stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    assert cluster.wait_for(lambda: tool(members, "get", "tenure-bench/events/", "--prefix",
+                                         "--keys-only")[1])
+    members.members[0].terminate()
+    out, err = run.communicate(timeout=3 * cluster.PATIENCE)
+    result = cluster.last_object(out)
+    suite.check("bench_kubernetes_goes_on_at_another_member", run.returncode == 0
+                and (result["failed"], result["events"]) == (0, 3 * result["writes"]), out + err)
+
+
 def main():
     members = cluster.Cluster(3, scratch=SCRATCH)
     for index in range(3):
@@ -125,6 +139,7 @@ def main():
     suite.check("no_refused_write_was_done", found[:2] == (0, ""), found)
     bench(members, "txn")
     bench(members, "watch", "--watchers", "6")
+    bench_kubernetes(members)
 
 
 cluster.play(main, suite, SCRATCH)

@@ -366,26 +366,31 @@ static void take_events(struct bench *bench, struct watch *watch)
 
 /* ---- Connections ----------------------------------------------------------------------------- */
 
-/* Connect to the first endpoint that accepts, from connection->endpoint on. */
-static bool open_one(struct bench *bench, struct connection *connection)
+bool tn__bench_connect(const struct tn__caller *caller, struct tn__tool_grpc *grpc,
+                       uint32_t *endpoint, char why[TN_HTTP_WHY_BYTES])
 {
-    const struct tn__caller *caller = &bench->tool->caller;
-    struct tn__tool_grpc *grpc = &connection->grpc;
-    struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET,
-                                .data.ptr = connection};
     tn_time end = tn__clock_now() + caller->timeout;
-    for (uint32_t left = caller->nodes_count; left > 0; left--, connection->endpoint++) {
-        connection->endpoint %= caller->nodes_count;
-        if (tn__tool_grpc_open(grpc, caller->nodes[connection->endpoint].endpoint, &caller->tls,
+    for (uint32_t left = caller->nodes_count; left > 0; left--, ++*endpoint) {
+        *endpoint %= caller->nodes_count;
+        if (tn__tool_grpc_open(grpc, caller->nodes[*endpoint].endpoint, &caller->tls,
                                tn__http_share(end, left)) == TN_OK) {
-            return epoll_ctl(bench->epoll, EPOLL_CTL_ADD, grpc->http.socket, &event) == 0;
+            return true;
         }
         if (left == 1) {
-            snprintf(bench->why, sizeof(bench->why), "%s", grpc->http.why);
+            memcpy(why, grpc->http.why, TN_HTTP_WHY_BYTES);
         }
         tn__tool_grpc_close(grpc);
     }
     return false;
+}
+
+static bool open_one(struct bench *bench, struct connection *connection)
+{
+    struct tn__tool_grpc *grpc = &connection->grpc;
+    struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET,
+                                .data.ptr = connection};
+    return tn__bench_connect(&bench->tool->caller, grpc, &connection->endpoint, bench->why) &&
+           epoll_ctl(bench->epoll, EPOLL_CTL_ADD, grpc->http.socket, &event) == 0;
 }
 
 /* Each watcher watches all keys. */

@@ -10,6 +10,10 @@
  * is derived from its object's number and the key's version, so each pair that is read can be
  * verified. A watcher must see each version once, and in order. A list must have each pod once, as
  * of the revision of the first page.
+ *
+ * A connection whose server leaves gets no further requests. When the others are answered, or when
+ * it breaks, the next endpoint takes its place. That one gets the requests that were held back or
+ * refused, and the unfinished lists and watches. A write without an answer is not sent again.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -78,8 +82,16 @@ struct kind {
 
 struct play;
 
+struct connection {
+    struct tn__tool_grpc grpc;
+    uint32_t endpoint;
+};
+
 struct request {
     struct tn__tool_call call; /* must be the first field */
+    struct connection *connection;
+    bool is_held; /* it waits for the next connection */
+    void (*send)(struct play *play, struct request *request);
     /* Handles the response. NULL: the request is not in flight. */
     void (*take)(struct play *play, struct request *request);
     enum kind_name kind;
@@ -99,7 +111,7 @@ struct play {
     struct tn__arena arena; /* decoded responses; cleared after each handler call */
     /* Connections: one per endpoint for writes, then one per watching client, then one for
      * lists. */
-    struct tn__tool_grpc *connections;
+    struct connection *connections;
     uint32_t connections_count;
     struct kind kinds[KINDS_END];
     struct request writes[WRITES_MAX];
@@ -193,11 +205,14 @@ static struct object *check_pair(struct play *play, enum kind_name kind,
 
 /* ---- Requests -------------------------------------------------------------------------------- */
 
-static void send_request(struct request *request, struct tn__tool_grpc *connection,
-                         const char *method, const struct tn__etcd_type *type, const void *message)
+static void send_request(struct request *request, const char *method,
+                         const struct tn__etcd_type *type, const void *message)
 {
-    tn__tool_call_begin(&request->call, connection, method);
-    tn__tool_call_add(&request->call, type, message, type != &tn__etcd_watch_request_type);
+    request->is_held = request->connection->grpc.is_leaving;
+    if (!request->is_held) {
+        tn__tool_call_begin(&request->call, &request->connection->grpc, method);
+        tn__tool_call_add(&request->call, type, message, type != &tn__etcd_watch_request_type);
+    }
 }
 
 /* Decode the response of a finished request. False: it has failed, and the failure is counted. */
@@ -264,6 +279,25 @@ static void take_write(struct play *play, struct request *write)
     play->writes_count -= 1;
 }
 
+static void send_write(struct play *play, struct request *write)
+{
+    const struct object *object = &play->kinds[write->kind].objects[write->number];
+    char text[OBJECT_KEY_BYTES];
+    uint64_t words[OBJECT_BYTES_MAX / 8];
+    struct tn__span key = key_of(write->kind, write->number, text);
+    struct tn__etcd_compare guard = {
+        .target = TN_ETCD_COMPARE_MOD, .key = key, .which = 6, .mod_revision = object->revision};
+    struct tn__etcd_put_request put = {
+        .key = key,
+        .value = value_of(write->kind, write->number, object->version + 1, words),
+        .lease = write->kind == EVENTS ? play->lease : 0};
+    struct tn__etcd_range_request range = {.key = key};
+    struct tn__etcd_request_op success = {.which = TN_ETCD_OP_PUT, .request_put = &put};
+    struct tn__etcd_request_op failure = {.which = TN_ETCD_OP_RANGE, .request_range = &range};
+    const struct tn__etcd_txn_request txn = {{&guard, 1}, {&success, 1}, {&failure, 1}};
+    send_request(write, "etcdserverpb.KV/Txn", &tn__etcd_txn_request_type, &txn);
+}
+
 /* Start the write of the next object of a kind (node, pod or event). False: it has to wait for
  * another write, or for a lease. */
 static bool begin_write(struct play *play, enum kind_name name, tn_time due)
@@ -275,28 +309,17 @@ static bool begin_write(struct play *play, enum kind_name name, tn_time due)
     if (write == NULL || object->is_written || (name == EVENTS && play->lease == 0)) {
         return false;
     }
-    char text[OBJECT_KEY_BYTES];
-    uint64_t words[OBJECT_BYTES_MAX / 8];
-    struct tn__span key = key_of(name, number, text);
-    struct tn__etcd_compare guard = {
-        .target = TN_ETCD_COMPARE_MOD, .key = key, .which = 6, .mod_revision = object->revision};
-    struct tn__etcd_put_request put = {.key = key,
-                                       .value = value_of(name, number, object->version + 1, words),
-                                       .lease = name == EVENTS ? play->lease : 0};
-    struct tn__etcd_range_request range = {.key = key};
-    struct tn__etcd_request_op success = {.which = TN_ETCD_OP_PUT, .request_put = &put};
-    struct tn__etcd_request_op failure = {.which = TN_ETCD_OP_RANGE, .request_range = &range};
-    const struct tn__etcd_txn_request txn = {{&guard, 1}, {&success, 1}, {&failure, 1}};
     play->free_writes = write->next_free;
     play->writes_count += 1;
     play->lease_uses += name == EVENTS;
     object->is_written = true;
+    write->connection = &play->connections[kind->begun++ % play->tool->caller.nodes_count];
+    write->send = send_write;
     write->take = take_write;
     write->kind = name;
     write->number = number;
     write->due = due;
-    send_request(write, &play->connections[kind->begun++ % play->tool->caller.nodes_count],
-                 "etcdserverpb.KV/Txn", &tn__etcd_txn_request_type, &txn);
+    send_write(play, write);
     return true;
 }
 
@@ -310,13 +333,13 @@ static void take_grant(struct play *play, struct request *grant)
 }
 
 /* Request a lease for the event keys. It outlasts the run, and then expires without a revoke. */
-static void begin_grant(struct play *play)
+static void send_grant(struct play *play, struct request *grant)
 {
     const struct tn__etcd_lease_grant_request request = {
         .ttl = (int64_t)(play->duration / TN_SECOND) + 600};
-    play->grant.take = take_grant;
-    send_request(&play->grant, &play->connections[0], "etcdserverpb.Lease/LeaseGrant",
-                 &tn__etcd_lease_grant_request_type, &request);
+    grant->take = take_grant;
+    send_request(grant, "etcdserverpb.Lease/LeaseGrant", &tn__etcd_lease_grant_request_type,
+                 &request);
 }
 
 /* ---- Watchers -------------------------------------------------------------------------------- */
@@ -348,7 +371,7 @@ static void check_event(struct play *play, struct request *watcher,
 static void take_changes(struct play *play, struct request *watcher)
 {
     struct tn__etcd_watch_response response;
-    bool is_over = watcher->call.is_over;
+    bool is_over = watcher->call.is_over && !watcher->connection->grpc.is_leaving;
     while (tn__tool_call_next(&watcher->call, &tn__etcd_watch_response_type, &play->arena,
                               &response)) {
         play->watchers_count += response.created;
@@ -364,23 +387,35 @@ static void take_changes(struct play *play, struct request *watcher)
     }
 }
 
-static void begin_watcher(struct play *play, uint32_t client, enum kind_name name)
+/* No compaction passes a change that a watcher still needs: see begin_period(). */
+static void send_watch(struct play *play, struct request *watcher)
 {
     char first[OBJECT_KEY_BYTES];
     char end[OBJECT_KEY_BYTES];
+    int64_t compacted = play->compaction.revision;
+    struct tn__etcd_watch_create_request create = {
+        .key = key_of(watcher->kind, 0, first),
+        .range_end = key_of(watcher->kind, UINT32_MAX, end),
+        .start_revision = (watcher->revision > compacted ? watcher->revision : compacted) + 1,
+        .prev_kv = true};
+    send_request(watcher, "etcdserverpb.Watch/Watch", &tn__etcd_watch_request_type,
+                 &(struct tn__etcd_watch_request){.which = 1, .create_request = &create});
+}
+
+static void begin_watcher(struct play *play, uint32_t client, enum kind_name name)
+{
     struct request *watcher = &play->watchers[client][name];
-    struct tn__etcd_watch_create_request create = {.key = key_of(name, 0, first),
-                                                   .range_end = key_of(name, UINT32_MAX, end),
-                                                   .start_revision = play->revision + 1,
-                                                   .prev_kv = true};
     for (uint32_t i = 0; i < play->kinds[name].count; i++) {
         play->kinds[name].objects[i].seen[client] = play->kinds[name].objects[i].version;
     }
-    *watcher = (struct request){
-        .take = take_changes, .kind = name, .number = client, .revision = play->revision};
-    send_request(watcher, &play->connections[play->tool->caller.nodes_count + client],
-                 "etcdserverpb.Watch/Watch", &tn__etcd_watch_request_type,
-                 &(struct tn__etcd_watch_request){.which = 1, .create_request = &create});
+    *watcher =
+        (struct request){.connection = &play->connections[play->tool->caller.nodes_count + client],
+                         .send = send_watch,
+                         .take = take_changes,
+                         .kind = name,
+                         .number = client,
+                         .revision = play->revision};
+    send_watch(play, watcher);
 }
 
 /* The revision up to which all watchers have seen the acknowledged writes. */
@@ -419,7 +454,7 @@ static void check_page(struct play *play, const struct tn__etcd_range_response *
     }
 }
 
-static void request_list_page(struct play *play);
+static void request_list_page(struct play *play, struct request *list);
 
 static void take_page(struct play *play, struct request *list)
 {
@@ -427,7 +462,7 @@ static void take_page(struct play *play, struct request *list)
     if (take_response(play, list, &tn__etcd_range_response_type, &page)) {
         check_page(play, &page);
         if (page.more) {
-            request_list_page(play);
+            request_list_page(play, list);
         } else {
             play->lists += 1;
             play->list_longest = tn__larger(play->list_longest, tn__clock_now() - list->due);
@@ -435,17 +470,17 @@ static void take_page(struct play *play, struct request *list)
     }
 }
 
-static void request_list_page(struct play *play)
+static void request_list_page(struct play *play, struct request *list)
 {
     char first[OBJECT_KEY_BYTES];
     char end[OBJECT_KEY_BYTES];
-    const struct tn__etcd_range_request request = {.key = key_of(PODS, play->list.number, first),
+    (void)play;
+    const struct tn__etcd_range_request request = {.key = key_of(PODS, list->number, first),
                                                    .range_end = key_of(PODS, UINT32_MAX, end),
                                                    .limit = PAGE_KEYS,
-                                                   .revision = play->list.revision};
-    play->list.take = take_page;
-    send_request(&play->list, &play->connections[play->connections_count - 1],
-                 "etcdserverpb.KV/Range", &tn__etcd_range_request_type, &request);
+                                                   .revision = list->revision};
+    list->take = take_page;
+    send_request(list, "etcdserverpb.KV/Range", &tn__etcd_range_request_type, &request);
 }
 
 static void take_compaction(struct play *play, struct request *compaction)
@@ -453,6 +488,14 @@ static void take_compaction(struct play *play, struct request *compaction)
     struct tn__etcd_compaction_response response;
     play->compactions +=
         take_response(play, compaction, &tn__etcd_compaction_response_type, &response);
+}
+
+static void send_compaction(struct play *play, struct request *compaction)
+{
+    (void)play;
+    compaction->take = take_compaction;
+    send_request(compaction, "etcdserverpb.KV/Compact", &tn__etcd_compaction_request_type,
+                 &(struct tn__etcd_compaction_request){.revision = compaction->revision});
 }
 
 /* Start listing all pods, and compact the history up to the revision that was current at the
@@ -469,17 +512,116 @@ static void begin_period(struct play *play, tn_time now)
         play->list.revision = 0;
         play->list.due = now;
         play->list_least = play->revision;
-        request_list_page(play);
+        request_list_page(play, &play->list);
     }
     if (revision > play->compaction.revision && play->compaction.take == NULL) {
         play->compaction.revision = revision;
-        play->compaction.take = take_compaction;
-        send_request(&play->compaction, &play->connections[0], "etcdserverpb.KV/Compact",
-                     &tn__etcd_compaction_request_type,
-                     &(struct tn__etcd_compaction_request){.revision = revision});
+        send_compaction(play, &play->compaction);
     }
     play->compactable = play->revision;
     play->periods += 1;
+}
+
+/* ---- Connections ----------------------------------------------------------------------------- */
+
+/* NULL: `index` is past the last request. */
+static struct request *request_at(struct play *play, uint32_t index)
+{
+    struct request *const others[] = {&play->list, &play->compaction, &play->grant, NULL};
+    if (index < WRITES_MAX) {
+        return &play->writes[index];
+    }
+    index -= WRITES_MAX;
+    return index < WATCHING_COUNT * KINDS_END
+               ? &play->watchers[index / KINDS_END][index % KINDS_END]
+               : others[index - WATCHING_COUNT * KINDS_END];
+}
+
+/* NULL: no request from `index` on awaits an answer on this connection. */
+static struct request *find_open_request(struct play *play, const struct connection *connection,
+                                         uint32_t *index)
+{
+    for (struct request *request; (request = request_at(play, *index)) != NULL; ++*index) {
+        if (request->connection == connection && request->take != NULL && !request->is_held) {
+            return request;
+        }
+    }
+    return NULL;
+}
+
+static void take_news(struct play *play, struct request *request)
+{
+    const struct tn__tool_call *call = &request->call;
+    bool is_watch = request->take == take_changes;
+    bool is_unfinished_read = is_watch || (request == &play->list && call->status != 0);
+    bool moves = call->is_over && request->connection->grpc.is_leaving &&
+                 (call->is_refused || is_unfinished_read);
+    if (is_watch || (request->take != NULL && call->is_over && !moves)) {
+        request->take(play, request);
+        tn__arena_clear(&play->arena);
+    }
+    if (moves) {
+        request->is_held = true;
+    } else {
+        play->heard_at = tn__clock_now();
+    }
+}
+
+static void open_connection(struct play *play, struct connection *connection)
+{
+    char why[TN_HTTP_WHY_BYTES];
+    struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET,
+                                .data.ptr = connection};
+    if (!tn__bench_connect(&play->tool->caller, &connection->grpc, &connection->endpoint, why)) {
+        give_up(play, "unreachable", "%s", why);
+    } else if (epoll_ctl(play->epoll, EPOLL_CTL_ADD, connection->grpc.http.socket, &event) != 0) {
+        give_up(play, "failed", "a connection can't be watched: %s", strerror(errno));
+    }
+}
+
+static void replace_connection(struct play *play, struct connection *connection)
+{
+    struct request *request;
+    connection->grpc.is_leaving = true;
+    snprintf(connection->grpc.http.why, TN_HTTP_WHY_BYTES, "the connection has ended");
+    for (uint32_t i = 0; (request = find_open_request(play, connection, &i)) != NULL; i++) {
+        request->call.is_over = true;
+        take_news(play, request);
+    }
+    tn__tool_grpc_close(&connection->grpc);
+    connection->endpoint++;
+    open_connection(play, connection);
+    for (uint32_t i = 0; play->end == NULL && (request = request_at(play, i)) != NULL; i++) {
+        if (request->connection == connection && request->is_held) {
+            request->send(play, request);
+        }
+    }
+}
+
+static void serve_connection(struct play *play, const struct epoll_event *event)
+{
+    struct connection *connection = event->data.ptr;
+    struct tn__tool_grpc *grpc = &connection->grpc;
+    bool is_open = tn__tool_grpc_receive(grpc) && (event->events & EPOLLRDHUP) == 0;
+    if (grpc->is_leaving) {
+        (void)tn__tool_grpc_transmit(grpc); /* refuses the calls that nghttp2 has not sent yet */
+    }
+    for (struct tn__tool_call *call; (call = tn__tool_grpc_news(grpc)) != NULL;) {
+        take_news(play, (struct request *)(void *)call);
+    }
+    if (!is_open ||
+        (grpc->is_leaving && find_open_request(play, connection, &(uint32_t){0}) == NULL)) {
+        replace_connection(play, connection);
+    }
+}
+
+static void connect_all(struct play *play)
+{
+    for (uint32_t i = 0; i < play->connections_count && play->end == NULL; i++) {
+        play->connections[i].endpoint = i;
+        open_connection(play, &play->connections[i]);
+    }
+    play->heard_at = tn__clock_now();
 }
 
 /* ---- The run --------------------------------------------------------------------------------- */
@@ -490,46 +632,16 @@ static bool take_turn(struct play *play)
     struct epoll_event events[16];
     for (uint32_t i = 0; i < play->connections_count; i++) {
         /* The result is ignored, because the receive below detects a closed socket. */
-        (void)tn__tool_grpc_transmit(&play->connections[i]);
+        (void)tn__tool_grpc_transmit(&play->connections[i].grpc);
     }
     int count = epoll_wait(play->epoll, events, sizeof(events) / sizeof(events[0]), 1);
-    for (int i = 0; i < count; i++) {
-        struct tn__tool_grpc *connection = events[i].data.ptr;
-        bool goes_on = tn__tool_grpc_receive(connection) && (events[i].events & EPOLLRDHUP) == 0;
-        for (struct tn__tool_call *call; (call = tn__tool_grpc_news(connection)) != NULL;) {
-            struct request *request = (struct request *)(void *)call;
-            if (request->take == take_changes || (request->take != NULL && call->is_over)) {
-                request->take(play, request);
-                tn__arena_clear(&play->arena);
-            }
-        }
-        if (!goes_on) {
-            give_up(play, "ended", "%.100s has ended a connection", connection->http.endpoint);
-        }
+    for (int i = 0; i < count && play->end == NULL; i++) {
+        serve_connection(play, &events[i]);
     }
-    play->heard_at = count > 0 ? tn__clock_now() : play->heard_at;
     if (tn__clock_now() - play->heard_at > play->tool->caller.timeout) {
         give_up(play, "ended", "an answer or event has not come within the time of --timeout");
     }
     return play->end == NULL;
-}
-
-static void connect_all(struct play *play)
-{
-    struct tn__tool *tool = play->tool;
-    for (uint32_t i = 0; i < play->connections_count && play->end == NULL; i++) {
-        struct tn__tool_grpc *grpc = &play->connections[i];
-        struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET,
-                                    .data.ptr = grpc};
-        if (tn__tool_grpc_open(grpc, tool->caller.nodes[i % tool->caller.nodes_count].endpoint,
-                               &tool->caller.tls,
-                               tn__clock_now() + tool->caller.timeout) != TN_OK) {
-            give_up(play, "unreachable", "%s", grpc->http.why);
-        } else if (epoll_ctl(play->epoll, EPOLL_CTL_ADD, grpc->http.socket, &event) != 0) {
-            give_up(play, "failed", "a connection can't be watched: %s", strerror(errno));
-        }
-    }
-    play->heard_at = tn__clock_now();
 }
 
 static void prepare(struct play *play)
@@ -537,8 +649,8 @@ static void prepare(struct play *play)
     if (play->end != NULL) {
         return;
     }
-    begin_grant(play);
-    for (enum kind_name name = NODES; name <= PODS; name++) {
+    send_grant(play, &play->grant);
+    for (enum kind_name name = NODES; name <= PODS && play->end == NULL; name++) {
         struct kind *kind = &play->kinds[name];
         do {
             while (kind->begun < kind->count && play->writes_count < LOADS_MAX &&
@@ -568,7 +680,7 @@ static bool begin_due(struct play *play, tn_time now)
         begin_period(play, now);
     }
     if ((play->lease == 0 || play->lease_uses >= LEASE_EVENTS) && play->grant.take == NULL) {
-        begin_grant(play);
+        send_grant(play, &play->grant);
     }
     for (enum kind_name name = NODES; name < KINDS_END; name++) {
         double interval = (double)TN_SECOND / (kinds[name].per_second * play->factor);
@@ -641,6 +753,10 @@ static struct play *make_bench_run(struct tn__tool *tool, double factor, tn_time
     play->connections_count = tool->caller.nodes_count + WATCHING_COUNT + 1;
     play->connections = calloc(play->connections_count, sizeof(*play->connections));
     tn_assert(play->connections != NULL);
+    play->grant = (struct request){.connection = play->connections, .send = send_grant};
+    play->compaction = (struct request){.connection = play->connections, .send = send_compaction};
+    play->list = (struct request){.connection = &play->connections[play->connections_count - 1],
+                                  .send = request_list_page};
     for (enum kind_name name = NODES; name < KINDS_END; name++) {
         struct kind *kind = &play->kinds[name];
         double writes = kinds[name].per_second * (double)duration / (double)TN_SECOND;
@@ -662,20 +778,14 @@ static struct play *make_bench_run(struct tn__tool *tool, double factor, tn_time
 static void free_bench_run(struct play *play)
 {
     for (uint32_t i = 0; i < play->connections_count; i++) {
-        tn__tool_grpc_close(&play->connections[i]);
+        tn__tool_grpc_close(&play->connections[i].grpc);
     }
-    for (uint32_t i = 0; i < WRITES_MAX; i++) {
-        tn__tool_call_clear(&play->writes[i].call);
-    }
-    for (uint32_t i = 0; i < WATCHING_COUNT * KINDS_END; i++) {
-        tn__tool_call_clear(&play->watchers[i / KINDS_END][i % KINDS_END].call);
+    for (uint32_t i = 0; request_at(play, i) != NULL; i++) {
+        tn__tool_call_clear(&request_at(play, i)->call);
     }
     for (enum kind_name name = NODES; name < KINDS_END; name++) {
         free(play->kinds[name].objects);
     }
-    tn__tool_call_clear(&play->list.call);
-    tn__tool_call_clear(&play->compaction.call);
-    tn__tool_call_clear(&play->grant.call);
     close(play->epoll);
     free(play->connections);
     free(play);
