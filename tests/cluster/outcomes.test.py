@@ -36,7 +36,8 @@ def call(path, body, method="POST", headers=()):
 
 class Gateway(http.server.BaseHTTPRequestHandler):
     """Passes each request on. The first answer for a path in `pages` is replaced by that page.
-    The first answer of all comes after pages["delay"] seconds."""
+    If pages["after"] is set, so many answers for that path pass first. The first answer of all
+    comes after pages["delay"] seconds."""
     pages = {}
     requests = []  # the path and the token of each
 
@@ -49,7 +50,8 @@ class Gateway(http.server.BaseHTTPRequestHandler):
         self.requests.append((self.path, token))
         answer = call(self.path, body, self.command, {"Authorization": token} if token else {})
         time.sleep(self.pages.pop("delay", 0))
-        status, page = self.pages.pop(self.path, answer)
+        is_due = sent(self.path) > self.pages.get("after", 0)
+        status, page = self.pages.pop(self.path, answer) if is_due else answer
         self.send_response(status)
         self.end_headers()
         self.wfile.write((page if isinstance(page, str) else json.dumps(page)).encode())
@@ -82,9 +84,9 @@ def sent(path):
     return sum(one == path for one, _ in Gateway.requests)
 
 
-def check_unknown(name, path, page, said):
+def check_unknown(name, path, page, said, count=1):
     suite.check(f"{name}_is_unknown_and_sent_once_after {page}",
-                DOUBT in said and f"status {page[0]}" in said and sent(path) == 1, said)
+                DOUBT in said and f"status {page[0]}" in said and sent(path) == count, said)
 
 
 def plain_locks_open_no_store():
@@ -93,6 +95,18 @@ def plain_locks_open_no_store():
     groups = cluster.last_object(tool("status", "--groups", "--json")[1])["nodes"][0]["groups"]
     suite.check("the_probe_before_a_release_is_no_use_of_the_store", status == 0 and groups == [],
                 (said, groups))
+
+
+def migration():
+    """The first request for the import only asks whether the target offers it."""
+    source = cluster.Cluster(1, scratch=tempfile.mkdtemp(dir=SCRATCH)).start_all().wait_ready()
+    assert tool("put", "migrated", "1", endpoints=source.endpoints)[0] == 0
+    words = ("migrate", "--from", source.endpoints, "--to", TWICE)
+    upload, page = "/v3/maintenance/import", PAGES[0]
+    said = tool(*words, pages={upload: page, "after": 1})[1]
+    check_unknown("a_part_of_an_import", upload, page, said, 2)
+    said = tool(*words, pages={upload: (404, "Not Found"), "/v3/kv/txn": page})[1]
+    check_unknown("a_write_of_a_migration", "/v3/kv/txn", page, said)
 
 
 def gateway():
@@ -168,6 +182,7 @@ def main():
     MEMBER.start_all().wait_ready()
     threading.Thread(target=GATEWAY.serve_forever, daemon=True).start()
     plain_locks_open_no_store()
+    migration()
     gateway()
     text_of_others()
     passwords()
