@@ -56,7 +56,7 @@ class Server:
         self.greets, self.answers = threading.Event(), threading.Event()
         self.greets.set()
         self.answers.set()
-        self.closes_after = self.drops_at = None  # a path
+        self.closes_after = self.drops_at = self.loses = None  # a path
         self.context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER) if secure else None
         if secure:
             self.context.load_cert_chain(SCRATCH / "node.pem", SCRATCH / "node.key")
@@ -87,6 +87,7 @@ class Server:
             if header.startswith(b"Content-Length"):
                 length = int(header.split()[1])
         source.read(length)
+        connection.is_frozen |= path == self.loses
         connection.paths.append(path)
         if connection.is_frozen or path == self.drops_at:
             return connection.is_frozen
@@ -264,6 +265,46 @@ def after_a_timeout_handshakes_begin_one_after_the_other():
     assert program("join") == 20
 
 
+def fewer_handshakes_run_at_once_at_a_near_server():
+    server = Server(secure=True)
+    program = Program(server.endpoints, *TLS)
+    trip = PATIENCE
+    for _ in range(20):
+        begun = cluster.now()
+        program.must("get")
+        trip = min(trip, cluster.now() - begun)
+    server.answers.clear()
+    server.greets.clear()
+    begun = cluster.now()
+    program("start", 20)
+    assert wait_for(lambda: len(server.connections) > 2)
+    assert program("get", 20) != 0
+    assert len(server.connections) - 1 <= (2 + trip // 0.005) * (1 + (cluster.now() - begun) // 0.25)
+    server.answers.set()
+    server.greets.set()
+    assert program("join") == 20
+
+
+def a_call_stays_at_a_busy_endpoint_that_answers_others():
+    """The probe of the write is lost, as on an overloaded member."""
+    busy, other = Server(), Server()
+    program = Program(f"{busy.endpoints},127.0.0.1:{other.port}")
+    fill_pool(busy, program, 1)
+    busy.answers.clear()
+    program("start", 1)
+    assert wait_for(lambda: busy.count("/v3/kv/range") == 2)
+
+    def answer_the_read():
+        wait_for(lambda: busy.count("/version"))
+        busy.loses = None
+        busy.answers.set()
+
+    busy.loses = "/version"
+    threading.Thread(target=answer_the_read, daemon=True).start()
+    program.must("put", 6000)
+    assert program("join") == 1 and busy.count("/version") == 2 and not other.connections
+
+
 def idle_connections_are_kept_for_a_time_with_keep_alive():
     server = Server()
     program = Program(server.endpoints)
@@ -369,6 +410,8 @@ def main():
                  short_locks_leave_a_frozen_endpoint, a_handshake_outlives_its_call,
                  few_handshakes_run_at_once_and_a_release_passes_them,
                  after_a_timeout_handshakes_begin_one_after_the_other,
+                 fewer_handshakes_run_at_once_at_a_near_server,
+                 a_call_stays_at_a_busy_endpoint_that_answers_others,
                  idle_connections_are_kept_for_a_time_with_keep_alive,
                  a_fault_ends_the_idle_connections_of_its_address,
                  a_write_takes_no_idle_connection_without_a_probe_and_is_sent_once,

@@ -83,6 +83,15 @@ static tn_time share_of_round(const struct tn__caller *caller,
                : tn__larger(share, tn__smaller(end, now + caller->timeout / choice->count));
 }
 
+/* The share is meant for an endpoint that hangs. One that has answered other calls meanwhile is only
+ * busy, as with the handshakes of many threads. At the next endpoint those would begin anew. */
+static bool is_only_busy(const struct tn__http *node, enum tn__answer_verdict verdict,
+                         tn_time asked_at)
+{
+    return verdict == TN_ANSWER_NOT_DONE && node->is_silent &&
+           tn__pool_has_answered(node, asked_at);
+}
+
 enum tn__answer_verdict tn__caller_round(struct tn__caller *caller,
                                          const struct tn__call_round *round)
 {
@@ -96,9 +105,14 @@ enum tn__answer_verdict tn__caller_round(struct tn__caller *caller,
     tn__http_wait_begin();
     do {
         struct tn__http *node = &caller->nodes[choice.current];
-        tn_time deadline = share_of_round(caller, &choice, asked, end);
+        tn_time deadline;
+        tn_time asked_at;
         tn__caller_choose(caller, &known, &choice);
-        verdict = round->attempt(round->context, node, deadline);
+        do {
+            asked_at = tn__clock_now();
+            deadline = share_of_round(caller, &choice, asked, end);
+            verdict = round->attempt(round->context, node, deadline);
+        } while (deadline < end && tn__clock_now() < end && is_only_busy(node, verdict, asked_at));
         rate_endpoint(&choice, node, verdict);
         if (!tn__verdict_goes_on(verdict, round->is_repeatable)) {
             break;
@@ -278,6 +292,9 @@ static enum tn__answer_verdict attempt_request(void *context, struct tn__http *n
     int result = exchange(node, request, deadline, &answer);
     node->is_once = false;
     enum tn__answer_verdict verdict = tn__verdict_of(result, answer.status, answer.json);
+    if (result == TN_ERROR_TIMEOUT && answer.sent == 0) {
+        verdict = TN_ANSWER_NOT_DONE; /* it has had no connection */
+    }
     enum rank rank = rank_of(verdict, answer.json);
     if (request->elsewhere != NULL &&
         strcmp(tn__json_text(answer.json, "error", ""), request->elsewhere) == 0) {

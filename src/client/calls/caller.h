@@ -9,6 +9,9 @@
  *   NOT_DONE        next endpoint         next endpoint
  *   ASK_ANOTHER     next endpoint         ends the round: it may have been done
  *
+ * An endpoint gets another share if the request was not sent in the first one, and the endpoint has
+ * answered other calls of the client meanwhile.
+ *
  * tn__caller_round() is that loop, for an attempt of any kind. tn__caller_send() is a round whose
  * attempt is one HTTP request. A command that waits, such as `lock` or `watch`, makes several
  * rounds. */

@@ -278,6 +278,9 @@ static int attempt_request(struct tn__http *http, const char *method, const char
             http->late_sent = answer->sent;
         }
     }
+    if (status == TN_OK) {
+        http->connection->trip_ns = tn__clock_now() - answer->sent;
+    }
     if (status == TN_OK && http->response.status == 503) {
         status = check_for_witness(http, deadline);
     }

@@ -32,6 +32,7 @@ struct tn__connection {
     uint64_t files_version; /* of the session's context */
     tn_time begun_at;
     tn_time worked_at; /* the last step, or the end of the last answer */
+    tn_time trip_ns;   /* from its last request to the head of the answer; 0: it has had none */
     bool is_new;       /* its present owner has begun it, and has had no answer on it */
 
     /* Under the pool's mutex. */

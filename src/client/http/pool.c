@@ -4,6 +4,7 @@
 #include <sys/eventfd.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "client/http/pool_internal.h"
 #include "os/clock.h"
 
@@ -192,9 +193,31 @@ void tn__pool_offer(struct tn__pool *pool, struct tn__connection *connection)
     }
 }
 
+static void note_answer(struct tn__pool *pool, const struct tn__connection *connection)
+{
+    struct tn__pool_endpoint *endpoint = connection->route.endpoint;
+    uint32_t index = tn__pool_address_index(&connection->route);
+    if (connection->trip_ns != 0 && index < endpoint->choice.count) {
+        tn_time *trip_ns = &endpoint->addresses[index].trip_ns;
+        *trip_ns = *trip_ns == 0 ? connection->trip_ns : tn__smaller(*trip_ns, connection->trip_ns);
+        pool->trip_ns = *trip_ns;
+        endpoint->answered_at = tn__larger(endpoint->answered_at, connection->worked_at);
+    }
+}
+
+bool tn__pool_has_answered(const struct tn__http *http, tn_time since)
+{
+    (void)tn__pool_lock(http->tls.pool);
+    const struct tn__pool_endpoint *endpoint = tn__pool_find(http->tls.pool, http);
+    bool has_answered = endpoint != NULL && endpoint->answered_at > since;
+    tn__pool_unlock(http->tls.pool);
+    return has_answered;
+}
+
 void tn__pool_return(struct tn__pool *pool, struct tn__connection *connection)
 {
     (void)tn__pool_lock(pool);
+    note_answer(pool, connection);
     tn__pool_offer(pool, connection);
     tn__pool_unlock(pool);
 }

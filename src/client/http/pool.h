@@ -21,8 +21,8 @@
  *      since the last fault at its address.
  *   3  An endpoint has no idle connection while a waiter would take one.
  *   4  A request begins a connection only while fewer than TN_POOL_ATTEMPTS_MAX are in progress to
- *      that address. After a timeout it also waits for the last one, because handshakes may be what
- *      delays the server's answers. An urgent request waits for neither.
+ *      that address. Handshakes delay the server's answers, and so cause more handshakes. So fewer
+ *      begin at once to a near server, and only one after a timeout. An urgent request has no bound.
  *   5  No thread holds the mutex while it waits for the network, or reads a file. */
 #ifndef TN_CLIENT_POOL_H
 #define TN_CLIENT_POOL_H
@@ -47,6 +47,9 @@ int tn__pool_borrow(struct tn__http *http, tn_time deadline, struct tn__connecti
 
 /* Take back a connection that has no unread answer. */
 void tn__pool_return(struct tn__pool *pool, struct tn__connection *connection);
+
+/* Has any call that has returned its connection got an answer from this endpoint `since` then? */
+bool tn__pool_has_answered(const struct tn__http *http, tn_time since);
 
 enum tn__pool_fault {
     TN_POOL_ENDED,   /* a connection had ended before its request, as idle ones may */

@@ -25,10 +25,15 @@
 /* If all of the last addresses refuse, a running lookup gets this long to bring others. */
 #define LOOKUP_NS (250 * TN_MILLISECOND)
 
-/* For SLOW_NS after a timeout, a connection waits for the last one, but at most for STAGGER_NS:
- * behind a load balancer, that one may lead to a frozen member. */
+/* For so long after a timeout, connections begin one after the other. */
 #define SLOW_NS (2 * TN_SECOND)
+
+/* A connection in progress is *young* for so long. Only young ones hold up others below
+ * TN_POOL_ATTEMPTS_MAX: behind a load balancer, an older one may lead to a frozen member. */
 #define STAGGER_NS (250 * TN_MILLISECOND)
+
+/* About the processor time of a TLS handshake at one side. */
+#define HANDSHAKE_NS (5 * TN_MILLISECOND)
 
 struct borrower {
     struct tn__http *http;
@@ -149,22 +154,35 @@ static void park(struct borrower *borrower, struct tn__connection *connection, b
     }
 }
 
+/* One handshake keeps the client busy, and one the server. Further ones are only of use while those
+ * are on the network. An address that has not answered yet counts as near as the last one. */
+static uint64_t young_attempts_max(const struct borrower *borrower,
+                                   const struct tn__pool_address *target, tn_time now)
+{
+    if (target->timeout_at != 0 && now < target->timeout_at + SLOW_NS) {
+        return 1;
+    }
+    tn_time trip_ns = target->trip_ns != 0 ? target->trip_ns : borrower->pool->trip_ns;
+    return borrower->http->secure && trip_ns != 0 ? 2 + trip_ns / HANDSHAKE_NS
+                                                  : TN_POOL_ATTEMPTS_MAX;
+}
+
 /* Invariant 4. */
 static bool may_begin(const struct borrower *borrower, uint32_t index, tn_time now)
 {
     const struct tn__pool_address *target = &borrower->endpoint->addresses[index];
     uint32_t count = 0;
-    bool has_young = false;
+    uint32_t young_count = 0;
     for (const struct tn__connection *connection = borrower->endpoint->attempts; connection != NULL;
          connection = connection->next) {
         if (tn__socket_address_equals(&connection->route.address, &target->address)) {
             count++;
-            has_young = has_young || now < connection->begun_at + STAGGER_NS;
+            young_count += now < connection->begun_at + STAGGER_NS;
         }
     }
-    bool is_slow = target->timeout_at != 0 && now < target->timeout_at + SLOW_NS;
     return borrower->driven_count < DRIVEN_MAX &&
-           (borrower->http->is_urgent || (count < TN_POOL_ATTEMPTS_MAX && !(is_slow && has_young)));
+           (borrower->http->is_urgent || (count < TN_POOL_ATTEMPTS_MAX &&
+                                          young_count < young_attempts_max(borrower, target, now)));
 }
 
 static uint32_t count_addresses_left(const struct borrower *borrower)

@@ -27,6 +27,7 @@ struct tn__pool_address {
     tn_time distrusted_at; /* the last fault; 0: none */
     tn_time timeout_at;    /* the last fault that was a timeout; 0: none */
     tn_time overtaken_at;  /* the latest beginning of a connection that has become ready */
+    tn_time trip_ns;       /* the shortest round trip of a request; 0: none is known */
 };
 
 struct tn__pool_endpoint {
@@ -43,6 +44,7 @@ struct tn__pool_endpoint {
     tn_time lookup_ended_at; /* of the last one; 0: there was none */
     int lookup_error;        /* of the last one, as of getaddrinfo(3) */
 
+    tn_time answered_at;             /* the last answer on a connection that was returned */
     struct tn__connection *attempts; /* in progress, or parked */
     struct tn__connection *idle;     /* the last one that was returned is the first */
     struct tn__pool_waiter *waiters; /* the oldest first */
@@ -55,6 +57,7 @@ struct tn__pool {
     struct tn__lock_endpoints choice;
     struct tn__pool_endpoint *endpoints; /* they stay until the pool is closed */
     uint32_t idle_count;
+    tn_time trip_ns;                /* that of the address that has answered last; 0: none has */
     uint64_t files_version;         /* of the present TLS context */
     tn_time swept_at;               /* the last search for expired connections */
     struct tn__connection *closing; /* to be closed when the mutex is unlocked */
