@@ -17,6 +17,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 import traceback
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "house"))
@@ -57,6 +58,7 @@ class Server:
         self.greets.set()
         self.answers.set()
         self.closes_after = self.drops_at = self.loses = None  # a path
+        self.delays = {}  # seconds, by path
         self.context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER) if secure else None
         if secure:
             self.context.load_cert_chain(SCRATCH / "node.pem", SCRATCH / "node.key")
@@ -92,6 +94,7 @@ class Server:
         if connection.is_frozen or path == self.drops_at:
             return connection.is_frozen
         self.answers.wait()
+        time.sleep(self.delays.get(path, 0))
         if path == "/v1/acquire":
             event = json.dumps(fake_server.granted()).encode() + b"\n"
             connection.wire.sendall(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
@@ -340,6 +343,12 @@ def a_write_takes_no_idle_connection_without_a_probe_and_is_sent_once():
     assert server.count("/v3/kv/txn") == 1 and server.connections[-1].paths == ["/v3/kv/txn"]
 
 
+def a_write_may_outlast_its_round_within_the_limit_of_its_call():
+    server = Server()
+    server.delays = {"/version": 1.6, "/v3/kv/txn": 1.6}
+    Program(server.endpoints, "timeout=3s").must("put")
+
+
 def new_certificates_retire_idle_connections_but_no_session():
     server = Server(secure=True)
     program = Program(server.endpoints, *TLS)
@@ -415,6 +424,7 @@ def main():
                  idle_connections_are_kept_for_a_time_with_keep_alive,
                  a_fault_ends_the_idle_connections_of_its_address,
                  a_write_takes_no_idle_connection_without_a_probe_and_is_sent_once,
+                 a_write_may_outlast_its_round_within_the_limit_of_its_call,
                  new_certificates_retire_idle_connections_but_no_session,
                  files_that_do_not_load_leave_the_former_certificates,
                  the_client_works_in_a_handler_of_exit, fork_waits_for_a_thread_in_openssl,

@@ -586,6 +586,65 @@ static void a_release_leaves_a_member_that_gets_no_votes(void **state)
     expect_call(TN_LOCK_OP_RELEASE, 2);
 }
 
+static void a_refused_adoption_confirms_a_release_without_an_answer(void **state)
+{
+    (void)state;
+    release_at_a_frozen_member();
+    ANSWER(OPEN_SESSION, 1, NOT_FOUND);
+    while (client.action.kind != TN_LOCK_DO_NOTHING) {
+        TAKE(TIMEOUT);
+    }
+    assert_true(client.release.is_confirmed);
+
+    release_at_a_frozen_member();
+    while (client.action.kind != TN_LOCK_DO_NOTHING) {
+        TAKE(TIMEOUT);
+    }
+    assert_false(client.release.is_confirmed);
+}
+
+static void a_release_follows_a_lock_that_moves_twice(void **state)
+{
+    (void)state;
+    release_at_a_frozen_member();
+    adopt();
+    ANSWER(RELEASE, 1, NOT_FOUND);
+    TAKE(TIMEOUT);
+    adopt();
+    ANSWER(RELEASE, 1, OK);
+    assert_true(client.release.is_confirmed);
+}
+
+static void hold_durable(void)
+{
+    struct tn__durable_mode own;
+    start(2);
+    client.options.is_durable = true;
+    ANSWER(HAS_MAJORITY, 0, OK);
+    ANSWER(VOTES, 0, OK);
+    ANSWER(STATUS, 0, OK);
+    ANSWER(GRANT_LEASE, 0, OK, .ttl_ns = LEASE);
+    ANSWER(PUT_KEY, 0, OK, .token = 7);
+    while (client.action.kind == TN_LOCK_DO_CALL) {
+        TAKE(OK, .queue.modes = &own, .ttl_ns = LEASE, .version = 1);
+    }
+    assert_int_equal(client.action.kind, TN_LOCK_DO_HOLD);
+}
+
+static void a_revocation_gets_more_time_if_all_members_are_slow(void **state)
+{
+    (void)state;
+    hold_durable();
+    tn_time end = now + 4 * TN_SECOND;
+    tn__lock_client_release(&client, now);
+    ANSWER(REVOKE, 0, TIMEOUT);
+    ANSWER(REVOKE, 1, TIMEOUT);
+    TAKE(TIMEOUT);
+    assert_int_equal(client.action.deadline, end);
+    ANSWER(REVOKE, 0, NOT_FOUND);
+    assert_true(client.action.kind == TN_LOCK_DO_NOTHING && client.release.is_confirmed);
+}
+
 static void many_reports_of_one_fault_move_the_choice_once(void **state)
 {
     (void)state;
@@ -701,6 +760,9 @@ int main(void)
         cmocka_unit_test(the_heir_of_a_killed_client_releases_by_name),
         cmocka_unit_test(a_release_waits_for_a_slow_adoption),
         cmocka_unit_test(a_release_leaves_a_member_that_gets_no_votes),
+        cmocka_unit_test(a_refused_adoption_confirms_a_release_without_an_answer),
+        cmocka_unit_test(a_release_follows_a_lock_that_moves_twice),
+        cmocka_unit_test(a_revocation_gets_more_time_if_all_members_are_slow),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -213,6 +213,7 @@ static enum rank rank_of(enum tn__answer_verdict verdict, const json_t *answer)
 struct sending {
     const struct tn__call_request *request;
     tn_time end;
+    tn_time timeout_ns; /* of a whole round */
     tn_time send_by; /* a write that is sent later would most likely end with an unknown outcome */
     struct tn__call_answer *answer; /* the best one so far */
     enum rank rank;
@@ -276,6 +277,13 @@ static bool prepare_once(struct sending *sending, struct tn__http *node, tn_time
     return result == TN_OK;
 }
 
+/* A write that times out is unknown, so the end of its round must not cut it short. */
+static tn_time answer_deadline(const struct sending *sending)
+{
+    return tn__larger(sending->end, tn__smaller(sending->request->answer_end,
+                                                tn__clock_now() + sending->timeout_ns));
+}
+
 static enum tn__answer_verdict attempt_request(void *context, struct tn__http *node,
                                                tn_time deadline)
 {
@@ -286,7 +294,7 @@ static enum tn__answer_verdict attempt_request(void *context, struct tn__http *n
         return TN_ANSWER_NOT_DONE;
     }
     deadline = request->each_ns != 0 ? tn__clock_now() + request->each_ns
-               : request->is_once    ? sending->end
+               : request->is_once    ? answer_deadline(sending)
                                      : deadline;
     node->is_once = request->is_once;
     int result = exchange(node, request, deadline, &answer);
@@ -331,6 +339,7 @@ bool tn__caller_send(struct tn__caller *caller, const struct tn__call_request *r
     struct sending sending = {
         .request = request,
         .end = request->end != 0 ? request->end : tn__clock_now() + caller->timeout,
+        .timeout_ns = caller->timeout,
         .answer = answer,
         .failure = failure,
     };

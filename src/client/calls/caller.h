@@ -134,8 +134,9 @@ struct tn__call_request {
     /* After the status 200 the answer has no JSON, and the caller reads its lines from the current
      * endpoint. */
     bool is_stream;
-    tn_time end;           /* 0: after --timeout */
-    tn_time each_ns;       /* not 0: each endpoint gets this long instead of a share */
+    tn_time end;        /* 0: after --timeout */
+    tn_time answer_end; /* if later, a request that `is_once` gets a whole --timeout up to then */
+    tn_time each_ns;    /* not 0: each endpoint gets this long instead of a share */
     const char *elsewhere; /* an error that counts as NOT_DONE; may be NULL */
     /* May change the verdict of an answer that has an HTTP status. NULL: it stays. */
     enum tn__answer_verdict (*judge)(const struct tn__call_answer *answer,

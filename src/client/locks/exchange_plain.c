@@ -178,7 +178,9 @@ static void release(struct tn__exchange *exchange)
                        ? json_pack("{s:s, s:s, s:s*}", "holding", id, "name", keeper->name, "table",
                                    keeper->options.table)
                        : json_pack("{s:s}", "holding", id);
-    if (tn__exchange_call(exchange, "/v1/release", body) && exchange->answer.status != 200) {
+    if (tn__exchange_call(exchange, "/v1/release", body) && exchange->answer.status != 200 &&
+        !(decode_words(exchange, TN_LOCK_OP_RELEASE) &&
+          exchange->event.kind == TN_LOCK_GOT_NOT_FOUND)) {
         tn__exchange_refusal(exchange);
     }
 }

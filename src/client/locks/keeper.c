@@ -73,7 +73,7 @@ static void close_stream(struct tn__keeper *keeper, uint32_t failed)
 {
     const struct tn__lock_client *client = &keeper->client;
     bool has_ended = client->phase == TN_LOCK_PHASE_IDLE && !tn__lock_is_in_queue(client) &&
-                     (keeper->is_released || client->reason.why == TN_LOCK_WHY_HELD);
+                     (client->release.is_confirmed || client->reason.why == TN_LOCK_WHY_HELD);
     if (has_ended) {
         tn__http_drain(&keeper->stream, tn__clock_now() + DRAIN_NS);
     }
@@ -268,17 +268,6 @@ static void pass_event(struct tn__exchange *exchange)
     prepare_action(exchange->keeper, exchange->event.kind == TN_LOCK_GOT_REFUSED);
 }
 
-static void note_outcome(struct tn__keeper *keeper, enum tn__lock_event_kind kind)
-{
-    const struct tn__lock_client *client = &keeper->client;
-    enum tn__lock_operation operation = client->action.operation;
-    if (client->phase == TN_LOCK_PHASE_WAITING) {
-        keeper->is_refused = kind == TN_LOCK_GOT_REFUSED;
-    }
-    keeper->is_released = (operation == TN_LOCK_OP_RELEASE || operation == TN_LOCK_OP_REVOKE) &&
-                          (kind == TN_LOCK_GOT_OK || kind == TN_LOCK_GOT_NOT_FOUND);
-}
-
 static void carry_out(struct tn__keeper *keeper, int wake)
 {
     const struct tn__lock_action *action = &keeper->client.action;
@@ -298,7 +287,9 @@ static void carry_out(struct tn__keeper *keeper, int wake)
     } else {
         call(&exchange, wake);
     }
-    note_outcome(keeper, exchange.event.kind);
+    if (phase == TN_LOCK_PHASE_WAITING) {
+        keeper->is_refused = exchange.event.kind == TN_LOCK_GOT_REFUSED;
+    }
     pass_event(&exchange);
 }
 

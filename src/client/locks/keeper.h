@@ -54,8 +54,7 @@ struct tn__keeper {
     struct tn__lock_endpoints known;     /* what the caller has of them */
     bool has_random;                     /* the client's ids are unique */
     bool has_checked_ttl;
-    bool is_refused;  /* the last request of the wait has met a final refusal */
-    bool is_released; /* a member has confirmed the last release */
+    bool is_refused; /* the last request of the wait has met a final refusal */
     struct tn__http stream;
     struct tn__route stream_route;           /* of the last stream, even if that is closed */
     struct tn__http *calls;                  /* the endpoint that has the lock */

@@ -299,7 +299,7 @@ int tn_lock_close(struct tn_lock *lock, char *why, size_t why_size)
     if (!was_held) {
         error = tn__why_fail(reason, TN_ERROR_NOT_OWNER, "the lock \"%s\" could not be kept: %s",
                              keeper->name, tn__keeper_fault(keeper).text);
-    } else if (!keeper->is_released) {
+    } else if (!keeper->client.release.is_confirmed) {
         error = tn__why_fail(
             reason, TN_ERROR_UNKNOWN,
             "no member has confirmed the release of \"%s\": it may stay locked until it expires",

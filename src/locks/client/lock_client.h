@@ -175,9 +175,11 @@ struct tn__lock_renewal {
 };
 
 struct tn__lock_release {
+    tn_time begun_at;
     tn_time end;
     uint32_t failures_count; /* of the release of the newest wait */
     bool is_refused;         /* a member of this round has denied that the client has the lock */
+    bool is_confirmed;       /* the members have released the lock, or do not have it any more */
     tn__lock_step *then;
 };
 

@@ -166,6 +166,8 @@ static void on_follow_event(struct tn__lock_client *client, const struct tn__loc
         bool may_retry = !tn__lock_is_answer(event) || event->kind == TN_LOCK_GOT_UNAVAILABLE;
         if (session->is_adoptable && client->phase != TN_LOCK_PHASE_RELEASING) {
             note_failed_adoption(client, event);
+        } else if (session->is_adoptable && event->kind == TN_LOCK_GOT_NOT_FOUND) {
+            client->release.is_confirmed = true; /* a majority has no such lock */
         }
         client->action.closes_stream = true;
         session->done(client, may_retry ? TN_LOCK_RETRY : TN_LOCK_FAILED);

@@ -3,6 +3,7 @@
 #include "locks/client/lock_client_internal.h"
 
 #define LOCK_RELEASE_NS (2 * TN_SECOND)
+#define LOCK_RELEASE_NS_MAX (4 * TN_SECOND)
 #define LOCK_RELEASE_PAUSE_NS (50 * TN_MILLISECOND)
 
 /* A user who has pressed Ctrl-C waits for the release of a wait. */
@@ -11,6 +12,11 @@
 static bool is_release_final(const struct tn__lock_event *event)
 {
     return tn__lock_is_answer(event) && event->kind != TN_LOCK_GOT_UNAVAILABLE;
+}
+
+static bool confirms_release(const struct tn__lock_event *event)
+{
+    return event->kind == TN_LOCK_GOT_OK || event->kind == TN_LOCK_GOT_NOT_FOUND;
 }
 
 static void end_lock_release(struct tn__lock_client *client)
@@ -22,8 +28,25 @@ static void end_lock_release(struct tn__lock_client *client)
     client->release.then(client);
 }
 
+/* All members may be too slow for their shares of the time. A lock that stays blocks its name, so a
+ * holder then goes on, and the current endpoint need not share the rest. */
+static void extend_slow_release(struct tn__lock_client *client)
+{
+    const struct tn__lock_endpoints *endpoints = client->options.endpoints;
+    struct tn__lock_release *release = &client->release;
+    tn_time end = tn__smaller(release->begun_at + LOCK_RELEASE_NS_MAX, client->deadline);
+    if (client->state == TN_GRANT_LOCKED && endpoints->timeout_at > release->begun_at &&
+        end > release->end) {
+        release->end = end;
+        client->asked = ((1U << endpoints->count) - 1) & ~(1U << endpoints->current);
+    }
+}
+
 static void retry_lock_release(struct tn__lock_client *client, tn__lock_handler *handler)
 {
+    if (client->now + LOCK_RELEASE_PAUSE_NS >= client->release.end) {
+        extend_slow_release(client);
+    }
     if (client->now + LOCK_RELEASE_PAUSE_NS < client->release.end) {
         tn__lock_sleep(client, client->now + LOCK_RELEASE_PAUSE_NS, handler);
     } else {
@@ -45,6 +68,7 @@ static void revoke_lock_lease(struct tn__lock_client *client, const struct tn__l
 static void on_lease_revoked(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
     if (is_release_final(event)) {
+        client->release.is_confirmed = confirms_release(event);
         end_lock_release(client);
     } else if (tn__lock_pass_over(client)) {
         revoke_lock_lease(client, event);
@@ -75,6 +99,7 @@ static void release_lock_id(struct tn__lock_client *client, tn__lock_handler *ha
 static void on_later_release(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
     if (is_release_final(event)) {
+        client->release.is_confirmed = confirms_release(event);
         end_lock_release(client);
     } else {
         client->action.disconnects |= 1U << client->home;
@@ -86,11 +111,22 @@ static void on_later_release(struct tn__lock_client *client, const struct tn__lo
     }
 }
 
+/* The member has just had the lock, so "not found" may mean that it has moved once more. */
+static void on_followed_release(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    if (event->kind == TN_LOCK_GOT_NOT_FOUND && client->state == TN_GRANT_LOCKED) {
+        retry_lock_release(client, release_lock_again);
+    } else {
+        on_later_release(client, event);
+    }
+}
+
 static void after_release_follow(struct tn__lock_client *client, enum tn__lock_outcome outcome)
 {
     client->release.is_refused |= outcome == TN_LOCK_FAILED;
     if (outcome == TN_LOCK_SUCCEEDED) {
-        release_lock_id(client, on_later_release);
+        client->release.is_confirmed = false;
+        release_lock_id(client, on_followed_release);
     } else if (tn__lock_pass_over(client)) {
         release_lock_again(client, NULL);
     } else if (client->release.is_refused) {
@@ -137,7 +173,8 @@ static void on_first_release(struct tn__lock_client *client, const struct tn__lo
 void tn__lock_release(struct tn__lock_client *client, tn__lock_step *then)
 {
     client->phase = TN_LOCK_PHASE_RELEASING;
-    client->release = (struct tn__lock_release){.end = client->now + LOCK_RELEASE_NS, .then = then};
+    client->release = (struct tn__lock_release){
+        .begun_at = client->now, .end = client->now + LOCK_RELEASE_NS, .then = then};
     client->asked = client->durable.late_count = 0;
     if (tn__lock_revoke_spare_key(client)) {
         return;
