@@ -282,7 +282,8 @@ def fewer_handshakes_run_at_once_at_a_near_server():
     program("start", 20)
     assert wait_for(lambda: len(server.connections) > 2)
     assert program("get", 20) != 0
-    assert len(server.connections) - 1 <= (2 + trip // 0.005) * (1 + (cluster.now() - begun) // 0.25)
+    made = len(server.connections) - 1
+    assert made <= (2 + trip // 0.005) * (1 + (cluster.now() - begun) // 0.25)
     server.answers.set()
     server.greets.set()
     assert program("join") == 20

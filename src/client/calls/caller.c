@@ -83,8 +83,8 @@ static tn_time share_of_round(const struct tn__caller *caller,
                : tn__larger(share, tn__smaller(end, now + caller->timeout / choice->count));
 }
 
-/* The share is meant for an endpoint that hangs. One that has answered other calls meanwhile is only
- * busy, as with the handshakes of many threads. At the next endpoint those would begin anew. */
+/* The share is meant for an endpoint that hangs. One that has answered other calls meanwhile is
+ * only busy, as with many handshakes. At the next endpoint those would begin anew. */
 static bool is_only_busy(const struct tn__http *node, enum tn__answer_verdict verdict,
                          tn_time asked_at)
 {

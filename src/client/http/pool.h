@@ -22,7 +22,7 @@
  *   3  An endpoint has no idle connection while a waiter would take one.
  *   4  A request begins a connection only while fewer than TN_POOL_ATTEMPTS_MAX are in progress to
  *      that address. Handshakes delay the server's answers, and so cause more handshakes. So fewer
- *      begin at once to a near server, and only one after a timeout. An urgent request has no bound.
+ *      begin at once to a near server, and only one after a timeout. Urgent requests are exempt.
  *   5  No thread holds the mutex while it waits for the network, or reads a file. */
 #ifndef TN_CLIENT_POOL_H
 #define TN_CLIENT_POOL_H
