@@ -414,6 +414,30 @@ static void forced_unlock(void)
     }
 }
 
+/* One lock finds the thread of an earlier one, and the other finds that such a thread has ended. */
+static void later_locks(void)
+{
+    struct tn_lock *locks[] = {take("later1", NULL), take("later2", NULL)};
+    OK(tn_lock_close(locks[0], WHY));
+    OK(tn_lock_close(locks[1], WHY));
+    CHECK(!is_readable(-1, SHORT));
+    for (int i = 0; i < ROUNDS; i++) {
+        OK(tn_lock_close(take("later1", NULL), WHY));
+    }
+    tn_time first[2];
+    for (size_t i = 0; i < 2; i++) {
+        locks[i] = take(i == 0 ? "later1" : "later2", NULL);
+        CHECK(tn_lock_held(locks[i], NULL, &first[i]));
+    }
+    for (size_t i = 0; i < 2; i++) {
+        for (tn_time deadline = first[i]; deadline == first[i];) {
+            CHECK(!is_readable(tn_lock_fd(locks[i]), SHORT));
+            CHECK(tn_lock_held(locks[i], NULL, &deadline));
+        }
+        OK(tn_lock_close(locks[i], WHY));
+    }
+}
+
 static void many_locks(void)
 {
     struct tn_lock *locks[LOCKS];
@@ -624,7 +648,7 @@ static const struct {
     CASE(conditions),    CASE(values),        CASE(changes),         CASE(compaction),
     CASE(plain_lock),    CASE(durable_lock),  CASE(several_holders), CASE(forced_unlock),
     CASE(many_locks),    CASE(cancel_lock),   CASE(cancel_reads),    CASE(frozen_member),
-    CASE(child_process), CASE(threads),       CASE(margin),
+    CASE(child_process), CASE(threads),       CASE(margin),          CASE(later_locks),
 };
 
 int main(int argc, char **argv)

@@ -155,7 +155,7 @@ def main():
         play(case, MEMBER.endpoints)
     MEMBER.wait_ready()
     for case in ("bad_options", "plain_lock", "forced_unlock", "cancel_lock", "child_process",
-                 "threads", "many_locks"):
+                 "threads", "later_locks", "many_locks"):
         play(case, MEMBER.endpoints)
     play_logins()
 

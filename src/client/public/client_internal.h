@@ -16,8 +16,24 @@
 #include "client/http/password_warning.h"
 #include "client/public/options.h"
 #include "locks/watch/watch_client.h"
+#include "os/thread.h"
+
+enum tn__renewer_state {
+    TN_RENEWER_GONE,   /* no thread was started, or it is only to be joined */
+    TN_RENEWER_PAUSES, /* it has no lock, or has not seen it yet */
+    TN_RENEWER_RENEWS, /* it uses a lock and its descriptors */
+};
+
+/* The thread that renews a channel's locks: see client_lock.c. The worker's mutex guards all. */
+struct tn__renewer {
+    struct tn__worker worker;
+    enum tn__renewer_state state;
+    struct tn_lock *lock; /* NULL: the channel has none */
+    bool has_had_lock;    /* since the present pause began */
+};
 
 struct tn__channel {
+    struct tn__renewer renewer;
     struct tn__caller caller;
     struct tn__http_login login;
     struct tn_client *client;

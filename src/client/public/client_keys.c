@@ -1,4 +1,5 @@
 /* Get, put and delete: see tenure/client.h. */
+#define _GNU_SOURCE
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,10 +1,20 @@
 /* Locks: see tenure/client.h.
  *
- * The program's thread runs the keeper for the wait and for the release. In between, the lock's own
- * thread runs it, and publishes each new deadline.
+ * The program's thread runs the keeper for the wait and for the release. In between, the channel's
+ * *renewer* runs it, and publishes each new deadline. That thread holds its mutex except while it
+ * sleeps, and uses the keeper only as long as the lock is held.
  *
- * One timer expires when the work must begin to end. It is the program's descriptor, and also ends
- * the lock's thread. So the program is woken in time even if that thread hangs.
+ *            a grant                 it finds a lock
+ *     GONE -----------> PAUSES <-------------------------> RENEWS
+ *      ^                  |      the lock is no longer held
+ *      +------------------+
+ *        a pause without any lock
+ *
+ * To start a thread, or to wake one, costs about as much as two requests. So a renewer waits for
+ * the channel's next lock, and finds it by itself at the end of its pause.
+ *
+ * One timer expires when the work must begin to end. It is the program's descriptor, and also stops
+ * the renewals. So the program is woken in time even if the renewer hangs.
  *
  * Invariant: once `held_until` has passed, it never moves into the future. */
 #define _GNU_SOURCE
@@ -23,16 +33,14 @@
 /* A short wait shortens the timeout of its rounds, but not below this. */
 #define ROUND_NS_MIN TN_SECOND
 
+/* Far less than the time until a first renewal. A session's first news may wait this long. */
+#define PAUSE_NS (5 * TN_MILLISECOND)
+
 struct tn_lock {
     struct tn__channel *channel;
     struct tn__keeper keeper;
-    pthread_t thread;
     int timer;
     uint64_t token;
-
-    /* The lock's thread holds this except while it sleeps, and uses the keeper only as long as the
-     * lock is held. So a release need not wait for the end of that thread. */
-    pthread_mutex_t tending;
 
     pthread_mutex_t mutex; /* guards the next two, and the setting of the timer */
     tn_time held_until;
@@ -74,13 +82,10 @@ static bool publish(struct tn_lock *lock)
     return is_held;
 }
 
-static void *renew(void *context)
+static void renew(struct tn_lock *lock, pthread_mutex_t *mutex)
 {
-    struct tn_lock *lock = context;
     struct tn__keeper *keeper = &lock->keeper;
     bool has_warned = false;
-    tn__thread_name("tn-lock");
-    pthread_mutex_lock(&lock->tending);
     while (tn_lock_held(lock, NULL, NULL)) {
         tn_time next = tn__keeper_tend(keeper, lock->timer);
         if (!publish(lock)) {
@@ -93,12 +98,68 @@ static void *renew(void *context)
                             keeper->why);
         }
         int news = keeper->stream.socket; /* the timer has expired before a release closes it */
-        pthread_mutex_unlock(&lock->tending);
+        pthread_mutex_unlock(mutex);
         (void)tn__http_await(lock->timer, news, next);
-        pthread_mutex_lock(&lock->tending);
+        pthread_mutex_lock(mutex);
     }
-    pthread_mutex_unlock(&lock->tending);
+}
+
+static void *run_renewer(void *context)
+{
+    struct tn__renewer *renewer = context;
+    struct tn__worker *worker = &renewer->worker;
+    tn__thread_name("tn-lock");
+    pthread_mutex_lock(&worker->mutex);
+    while (renewer->has_had_lock && !worker->stop) {
+        if (renewer->lock != NULL) {
+            renewer->state = TN_RENEWER_RENEWS;
+            renew(renewer->lock, &worker->mutex);
+            renewer->state = TN_RENEWER_PAUSES;
+            pthread_cond_signal(&worker->wanted); /* for await_renewer() */
+        }
+        renewer->has_had_lock = false;
+        tn__worker_sleep(worker, tn__clock_awake() + PAUSE_NS);
+    }
+    renewer->state = TN_RENEWER_GONE;
+    pthread_mutex_unlock(&worker->mutex);
     return NULL;
+}
+
+/* False: no thread can be started. */
+static bool begin_renewals(struct tn_lock *lock)
+{
+    struct tn__renewer *renewer = &lock->channel->renewer;
+    if (renewer->worker.running) {
+        pthread_mutex_lock(&renewer->worker.mutex);
+        bool is_paused = renewer->state == TN_RENEWER_PAUSES;
+        renewer->lock = lock;
+        renewer->has_had_lock = true;
+        pthread_mutex_unlock(&renewer->worker.mutex);
+        if (is_paused) {
+            return true;
+        }
+        tn__worker_stop(&renewer->worker);
+    }
+    *renewer = (struct tn__renewer){.state = TN_RENEWER_PAUSES, .lock = lock, .has_had_lock = true};
+    return tn__worker_start(&renewer->worker, run_renewer, renewer) == TN_OK;
+}
+
+/* The timer has expired, which cuts a renewal short. Afterwards the caller owns the keeper. */
+static void end_renewals(struct tn__renewer *renewer)
+{
+    pthread_mutex_lock(&renewer->worker.mutex);
+    renewer->lock = NULL;
+    pthread_mutex_unlock(&renewer->worker.mutex);
+}
+
+/* The renewer may still be waking up from its wait for the lock's timer. */
+static void await_renewer(struct tn__renewer *renewer)
+{
+    pthread_mutex_lock(&renewer->worker.mutex);
+    while (renewer->state == TN_RENEWER_RENEWS) {
+        tn__worker_sleep(&renewer->worker, TN_TIME_NEVER);
+    }
+    pthread_mutex_unlock(&renewer->worker.mutex);
 }
 
 bool tn_lock_held(struct tn_lock *lock, uint64_t *token, tn_time *deadline)
@@ -156,7 +217,6 @@ static struct tn_lock *make_lock(struct tn_client *client, const char *name,
     }
     lock->channel = channel;
     lock->held_until = TN_TIME_NEVER;
-    pthread_mutex_init(&lock->tending, NULL);
     pthread_mutex_init(&lock->mutex, NULL);
     tn__keeper_init(&lock->keeper, &channel->caller, name, &options);
     lock->keeper.hooks = (struct tn__keeper_hooks){.is_cancelled = is_cancelled, .context = client};
@@ -173,7 +233,6 @@ static void free_lock(struct tn_lock *lock)
         (void)close(lock->timer);
     }
     pthread_mutex_destroy(&lock->mutex);
-    pthread_mutex_destroy(&lock->tending);
     free(lock);
 }
 
@@ -230,7 +289,7 @@ static int acquire(struct tn_lock *lock, tn_time timeout_ns, struct tn__why why)
     lock->token = keeper->client.token;
     (void)publish(lock);
     tn__channel_share(lock->channel);
-    if (tn__thread_start(&lock->thread, renew, lock) != TN_OK) {
+    if (!begin_renewals(lock)) {
         tn__keeper_release(keeper);
         return tn__why_shortage(why, EAGAIN);
     }
@@ -288,8 +347,7 @@ int tn_lock_close(struct tn_lock *lock, char *why, size_t why_size)
     bool was_held = tn__clock_now() < lock->held_until;
     set_held_until(lock, 0);
     pthread_mutex_unlock(&lock->mutex);
-    pthread_mutex_lock(&lock->tending); /* the timer cuts a renewal short */
-    pthread_mutex_unlock(&lock->tending);
+    end_renewals(&lock->channel->renewer);
 
     struct tn__keeper *keeper = &lock->keeper;
     int error = TN_OK;
@@ -305,7 +363,7 @@ int tn_lock_close(struct tn_lock *lock, char *why, size_t why_size)
             "no member has confirmed the release of \"%s\": it may stay locked until it expires",
             keeper->name);
     }
-    pthread_join(lock->thread, NULL);
+    await_renewer(&lock->channel->renewer);
     free_lock(lock);
     return error;
 }

@@ -1,5 +1,6 @@
 /* A request to the store, repeated in rounds (caller.h) until its time limit: see
  * client_internal.h. A write is repeated only while it is known to have had no effect. */
+#define _GNU_SOURCE
 #include <errno.h>
 #include <string.h>
 
