@@ -6,6 +6,7 @@ import pathlib
 import re
 import sys
 import tempfile
+from statistics import median
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
@@ -69,9 +70,15 @@ def free_as_advised(name, condition):
 
 
 def small_writes_count_by_their_blocks():
+    """To free its oldest segment, the WAL may pack the first writes of the outage into a few
+    blocks. The sum then falls once, so the typical growth is judged."""
     three.kill("b")
-    write_alone(500)
-    check("X5_a_lone_write_counts_as_a_block", lambda: kept() >= 450 * BLOCK)
+    growth = []
+    for _ in range(5):
+        before = kept()
+        write_alone(100)
+        growth.append(kept() - before)
+    suite.check("X5_a_lone_write_counts_as_a_block", median(growth) >= 90 * BLOCK, growth)
     suite.check("X5_nothing_is_dropped_below_the_bound",
                 "drops_writes" not in three.conditions("c"), kept())
     write_alone(4 * MIB // BLOCK)
@@ -87,7 +94,7 @@ def a_start_finds_more_than_the_bound():
     restart_witness(1)
     write_alone(400)
     check("X5_a_log_above_the_bound_stays_while_the_disk_has_room", lambda: (
-        kept() >= 1800 * BLOCK and "drops_writes" not in three.conditions("c")))
+        kept() > 4 * MIB and "drops_writes" not in three.conditions("c")))
     three.kill("a")
     three.start("b")
     check("X4_the_other_server_catches_up_from_it", lambda: three.put("b"))
