@@ -224,17 +224,6 @@ static void Seeds_pass_with_each_kind_of_ordinary_work_and_no_fault(void **state
     assert_true(all.stops > 0 && all.hand_overs > 0 && all.member_changes > 0 && all.overloads > 0);
 }
 
-/* In this seed, a group has no leader while the witness that is replaced first gets its vote. */
-static void A_new_witness_is_not_ready_before_it_votes_in_a_group_without_a_leader(void **state)
-{
-    (void)state;
-    const struct tn__simulation_request request = {
-        .swarm = {.seed = 501002483, .workload = TN_WORKLOAD_CALM}};
-    struct tn__simulation_result result;
-    run_seed(&request, &result);
-    assert_true(result.counts.member_changes > 0);
-}
-
 static void The_request_sets_the_load(void **state)
 {
     (void)state;
@@ -259,7 +248,6 @@ int main(void)
         CANARY(A_lead_that_moves_before_the_deadline_of_its_program_is_seen),
         CANARY(A_stop_that_relies_on_a_replaying_member_is_seen),
         cmocka_unit_test(Seeds_pass_with_each_kind_of_ordinary_work_and_no_fault),
-        cmocka_unit_test(A_new_witness_is_not_ready_before_it_votes_in_a_group_without_a_leader),
         cmocka_unit_test(The_request_sets_the_load),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -332,6 +332,40 @@ static void G3_a_new_member_is_ready_only_when_it_votes_in_each_log(void **state
     story_end(&story);
 }
 
+static void G3_a_new_witness_is_not_ready_before_it_votes_in_a_group_without_a_leader(void **state)
+{
+    (void)state;
+    make(3);
+    start(3);
+    write_values();
+    assert_int_equal(story_join_witness(&story, "d"), D);
+    for (tn_time end = story.world->now + STORY_PATIENCE_NS;
+         !is_voter(D) || tn__world_here(story.world, D, 0) == NULL;) {
+        assert_true(story.world->now < end);
+        tn__world_run(story.world, story.world->now + 200 * TN_MICROSECOND);
+        tn__world_keep_connections(story.world);
+    }
+    uint32_t leader = A;
+    while (leader < C && tn__world_log_status(story.world, leader, 0).ready == 0) {
+        leader++;
+    }
+    const uint32_t others[] = {leader, (leader + 1) % 3};
+    for (uint32_t i = 0; i < 2; i++) {
+        assert_true(tn__world_close_group(story.world, others[i], 0));
+    }
+    story_pass(&story, 20 * TN_SECOND);
+    const struct tn__replica_group *group = tn__world_here(story.world, D, 0);
+    assert_true(group != NULL && tn__replica_is_dormant(group));
+    assert_true(votes_in_log(D, STORY_CLUSTER_GROUP) && !votes_in_log(D, 0));
+    assert_false(is_ready(D));
+    for (uint32_t i = 0; i < 2; i++) {
+        assert_true(tn__world_settle_group(story.world, others[i], 0, false));
+    }
+    story_pass(&story, 20 * TN_SECOND);
+    assert_true(votes_in_log(D, 0) && is_ready(D));
+    story_end(&story);
+}
+
 static void join_without_group(void)
 {
     assert_int_equal(story_join(&story, "d"), D);
@@ -412,6 +446,7 @@ int main(void)
         cmocka_unit_test(Z5_a_member_that_has_begun_to_stop_does_not_count),
         cmocka_unit_test(a_member_that_loads_or_replays_knows_whether_the_others_serve),
         cmocka_unit_test(G3_a_new_member_is_ready_only_when_it_votes_in_each_log),
+        cmocka_unit_test(G3_a_new_witness_is_not_ready_before_it_votes_in_a_group_without_a_leader),
         cmocka_unit_test(G3_a_new_member_gets_no_vote_before_it_has_opened_its_groups),
         cmocka_unit_test(G3_a_group_that_most_voters_have_closed_blocks_no_vote),
         cmocka_unit_test(G3_a_group_on_other_members_blocks_no_vote),
