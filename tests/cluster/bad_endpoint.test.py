@@ -361,7 +361,7 @@ def removed():
     with fourth_member("voter", **LINGERING):
         require("y is not removed", lambda: tool("members", "remove", "y")[0] == 0)
         require("y does not know of its removal",
-                lambda: not json.loads(ask(f"{url('y')}/v1/members")[1])["members"])
+                lambda: cluster.last_object(ask(f"{url('y')}/v1/members")[1]).get("members") == [])
         check_refusal("y", "removed")
         yield "y"
 
