@@ -168,6 +168,7 @@ struct tn_log *tn__own_log_init(void *memory, const struct tn_log_options *optio
     log->learner.checksum = recovered->checksum;
     log->applied = recovered->applied;
     log->passed = recovered->passed;
+    log->share_bytes = UINT64_MAX;
     log->durable = recovered->committed;
     log->marked_committed = recovered->committed;
     log->named = log->marked_named = log->named_durably = recovered->committed;
@@ -249,6 +250,17 @@ static void settle_durable(struct tn_log *log)
         log->marked_named = log->named;
     }
     tn_assert(log->durable <= tn__log_committed(log));
+}
+
+/* log_share.h. Only durable slots are dropped, so `durable` must not lag here. The first call marks
+ * what this step has committed. If no write is under way, the second one finds that durable. */
+static void settle_share(struct tn_log *log)
+{
+    if (tn__log_exceeds_share(log)) {
+        settle_durable(log);
+        settle_durable(log);
+        tn__log_shrink_to_share(log);
+    }
 }
 
 /* Reads 4. */
@@ -347,6 +359,7 @@ static void settle_work(struct tn__log_turn *turn, enum steadiness steadiness)
         tn__log_advanced(turn);
     }
     tn__log_shrink(turn);
+    settle_share(turn->log);
     if (steadiness == UNSTEADY) {
         tn__log_role_due(turn);
     }
@@ -410,6 +423,7 @@ static void settle(struct tn__log_turn *turn, bool calm)
         settle_durable(log);
     } else {
         settle_stopped(turn);
+        settle_share(log);
     }
     if (steadiness == UNSTEADY) {
         show_state(turn);
@@ -617,7 +631,7 @@ void tn_log_step(struct tn_log *log, const struct tn_log_event *event,
     log->random ^= event->random;
     bool calm = is_calm(log, event->now);
     dispatch_event(&turn);
-    if (!calm || !settle_little(&turn)) {
+    if (!calm || tn__log_exceeds_share(log) || !settle_little(&turn)) {
         settle(&turn, calm);
     }
     tn__log_read_lease_promised(&log->read_lease, log->acceptor.promise); /* R5 */

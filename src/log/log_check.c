@@ -87,19 +87,30 @@ static void check_rest(const struct tn_log *log, tn_time now)
     check_proposals_queue(log, &log->guests);
 }
 
+static uint64_t count_bytes_upto(const struct tn_log *log, uint64_t last)
+{
+    struct tn__log_slot *slots = tn__log_slots(log);
+    uint64_t bytes = 0;
+    for (uint64_t slot = log->acceptor.first; slot <= last; slot++) {
+        if (tn__log_acceptor_holds(&log->acceptor, slots, slot)) {
+            bytes += tn__log_slot_at(&log->acceptor, slots, slot)->value.bytes;
+        }
+    }
+    return bytes;
+}
+
+uint64_t tn__log_count_durable_bytes(const struct tn_log *log)
+{
+    return count_bytes_upto(log, log->durable);
+}
+
 void tn_log_check(const struct tn_log *log, tn_time now)
 {
     struct tn__log_slot *slots = tn__log_slots(log);
     tn__log_acceptor_check(&log->acceptor, slots, tn__log_committed(log));
     tn__log_proposer_check(&log->proposer, tn__log_proposals(log), tn__log_committed(log));
     check_rest(log, now);
-    uint64_t bytes = 0;
-    for (uint64_t slot = log->acceptor.first; slot <= tn__log_committed(log); slot++) {
-        if (tn__log_acceptor_holds(&log->acceptor, slots, slot)) {
-            bytes += tn__log_slot_at(&log->acceptor, slots, slot)->value.bytes;
-        }
-    }
-    tn_assert(bytes == log->retained_bytes);
+    tn_assert(count_bytes_upto(log, tn__log_committed(log)) == log->retained_bytes);
 }
 
 /* ---- What a step may have changed ------------------------------------------------------------ */

@@ -179,3 +179,11 @@ void tn__log_shrink(struct tn__log_turn *turn)
     tn_assert(log->acceptor.first <= tn__log_committed(log) + 1);
     tn_assert(log->acceptor.first + log->acceptor.capacity > log->acceptor.highest);
 }
+
+void tn__log_shrink_to_share(struct tn_log *log)
+{
+    tn_assert(log->durable <= tn__log_committed(log));
+    while (tn__log_exceeds_share(log) && log->acceptor.first <= log->durable) {
+        drop_first(log);
+    }
+}

@@ -30,6 +30,7 @@ void tn__log_followers_begin(struct tn__log_turn *turn)
         struct tn__log_peer *peer = &log->peers[i];
         peer->next = log->proposer.next;
         peer->acknowledged = log->proposer.next - 1;
+        peer->accepted_from = log->proposer.next;
         peer->told = 0;
         /* Callers there may wait for what the former leader had proposed. The leader record (S1)
          * follows it. */
@@ -90,6 +91,7 @@ void tn__log_on_member(struct tn__log_turn *turn)
     bool leads = log->proposer.phase == TN__LOG_LEADING;
     log->peers[member] = (struct tn__log_peer){.next = leads ? log->proposer.next : 1,
                                                .acknowledged = leads ? log->proposer.next - 1 : 0,
+                                               .accepted_from = leads ? log->proposer.next : 1,
                                                .resend_at = TN_TIME_NEVER};
     if (before->node != 0 && before->node == log->options.nodes[member]) { /* N4 */
         log->peers[member].restart_word = before->restart_word;
@@ -284,6 +286,7 @@ static void serve_lagging(struct tn__log_turn *turn, uint32_t member)
     tn_assert(member != tn__log_self(log));
     if (peer->acknowledged + 1 < log->acceptor.first) { /* it fetches what the ring has lost */
         peer->acknowledged = log->acceptor.first - 1;
+        peer->accepted_from = log->acceptor.first;
         peer->next = tn__larger(peer->next, log->acceptor.first);
     }
     uint32_t first = turn->effects->entries_count;

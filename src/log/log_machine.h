@@ -114,6 +114,7 @@ struct tn__log_peer {
     uint64_t accepted;
     uint64_t next;          /* leader: the next slot to send it */
     uint64_t acknowledged;  /* leader: it accepted every slot up to here, or it may do without */
+    uint64_t accepted_from; /* leader: it did accept the slots from here to `acknowledged` */
     uint64_t told;          /* leader: `committed` as it was told last */
     uint64_t wanted;        /* leader: tell it at once when this slot is committed; 0: none */
     uint64_t forward_stamp; /* N4: of its newest forward */
@@ -227,6 +228,7 @@ struct tn_log {
     uint64_t forgets_at;
     uint64_t retained;       /* the lowest slot that the store can serve */
     uint64_t retained_bytes; /* committed payload in memory */
+    uint64_t share_bytes;    /* the bound of log_share.h on that; UINT64_MAX: none */
     uint64_t committed_sum;  /* bytes of the payload committed in this run */
     uint64_t proposed_sum;   /* leader: and of what it proposed beyond */
     uint64_t learned;        /* C2: the ring holds the chosen values up to here */
@@ -570,6 +572,13 @@ bool tn__log_commit_waits(struct tn_log *log, tn_time now);
 /* Drop committed slots until this one fits the ring; false: it does not. */
 bool tn__log_make_room(struct tn_log *log, uint64_t slot);
 void tn__log_shrink(struct tn__log_turn *turn);
+/* Drop durable slots while the committed values exceed the share. */
+void tn__log_shrink_to_share(struct tn_log *log);
+
+static inline bool tn__log_exceeds_share(const struct tn_log *log)
+{
+    return log->retained_bytes > log->share_bytes;
+}
 
 /* ---- log_catch_up.c -------------------------------------------------------------------------- */
 

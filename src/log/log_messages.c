@@ -166,6 +166,7 @@ static bool admit_incarnation(struct tn__log_turn *turn, uint32_t from)
         *peer = (struct tn__log_peer){.restart_word = word,
                                       .next = peer->next,
                                       .acknowledged = peer->acknowledged,
+                                      .accepted_from = peer->acknowledged + 1,
                                       .resend_at = TN_TIME_NEVER};
         tn__log_peer_reset(turn, from);
         tn__log_forwarding_reset(log, from);

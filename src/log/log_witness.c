@@ -103,12 +103,14 @@ const struct tn__log_position *tn__log_position(const struct tn_log *log)
 /* ---- The leader ------------------------------------------------------------------------------ */
 
 /* Must the member fetch its next slot (C2), or load a checkpoint (K2)? This leader would not notice
- * if that fails. A slot that it has proposed, and has in the ring, it sends by ACCEPT. */
+ * if that fails. A slot that it has proposed, and has in the ring, it sends by ACCEPT. One that the
+ * member has accepted from this leader is not needed in the ring. */
 static bool is_left_behind(const struct tn_log *log, const struct tn__log_peer *peer)
 {
     uint64_t slot = peer->committed + 1;
     struct tn__log_slot *slots = tn__log_slots(log);
-    return slot <= tn__log_committed(log) &&
+    bool has_accepted = peer->accepted_from <= slot && slot <= peer->acknowledged;
+    return slot <= tn__log_committed(log) && !has_accepted &&
            !(tn__log_acceptor_holds(&log->acceptor, slots, slot) &&
              tn_log_ballot_equal(tn__log_slot_at(&log->acceptor, slots, slot)->ballot,
                                  log->proposer.ballot));
@@ -225,7 +227,7 @@ void tn__log_witnesses_due(struct tn__log_turn *turn)
             /* This witness wakes or begins to rest. It fetches the committed slots itself (C2), and
              * gets later ones by ACCEPT. */
             peer->acknowledged = tn__larger(peer->acknowledged, tn__log_committed(log));
-            peer->next = peer->acknowledged + 1;
+            peer->next = peer->accepted_from = peer->acknowledged + 1;
             peer->resend_at = TN_TIME_NEVER;
             log->heartbeat_last = 0;
             turn->left = true;

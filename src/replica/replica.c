@@ -133,6 +133,9 @@ struct tn__replica *tn__replica_init(void *memory, const struct tn__replica_opti
     memcpy(replica->lease_ns, options->lease_ns, sizeof(replica->lease_ns));
     replica->witness_bytes_max =
         options->witness_bytes_max != 0 ? options->witness_bytes_max : TN_WITNESS_BYTES_DEFAULT;
+    replica->budget =
+        tn__value_budget_of(options->value_budget_bytes != 0 ? options->value_budget_bytes
+                                                             : TN_VALUE_BUDGET_BYTES_DEFAULT);
     replica->groups_max = groups_max;
     replica->groups = carve(&rest, groups_max * sizeof(struct tn__replica_group));
     replica->order = carve(&rest, groups_max * sizeof(uint32_t));

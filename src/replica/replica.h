@@ -88,6 +88,7 @@
 #include "replica/members/settings.h"
 #include "replica/give_way.h"
 #include "replica/sweep.h"
+#include "replica/value_budget.h"
 
 /* An executor with work is looked at after so long, unless it reports earlier. */
 #define TN_REPLICA_LOOK_NS (20 * TN_MILLISECOND)
@@ -215,6 +216,7 @@ struct tn__replica_options {
     uint32_t level;                  /* the feature level of the node file; 0: the first */
     uint32_t level_known;            /* the highest that this program knows; 0: TN_FEATURE_LEVEL */
     uint64_t witness_bytes_max;      /* X5; 0: TN_WITNESS_BYTES_DEFAULT */
+    uint64_t value_budget_bytes;     /* 0: TN_VALUE_BUDGET_BYTES_DEFAULT */
 };
 
 /* ---- The struct: the runtime, the simulator and the API read it, too ------------------------- */
@@ -297,6 +299,7 @@ struct tn__replica_group {
     bool is_witnessed;  /* replica_witness.h */
     bool has_gathered;  /* calls: the group is in replica->gathered */
     struct tn__replica_group *gathered_next;
+    struct tn__value_charges charges;
     struct tn__outbox_line line;
     uint32_t id;
     uint32_t presence;   /* enum tn__replica_presence */
@@ -388,6 +391,7 @@ struct tn__replica {
     tn_member_set left; /* their connections have ended; the groups get that when the turn ends */
     struct tn__latencies latencies; /* the world adds what only it can measure */
 
+    struct tn__value_budget budget;
     uint64_t witness_bytes_max;
     uint32_t groups_max;
     uint32_t groups_count;   /* here or leaving */

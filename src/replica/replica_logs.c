@@ -14,6 +14,7 @@
 #include "base/random.h"
 #include "log/log_leave.h"
 #include "log/log_round_trips.h"
+#include "log/log_share.h"
 #include "replica/members/replica_placements.h"
 #include "replica/peers/replica_delays.h"
 #include "replica/peers/replica_links.h"
@@ -271,6 +272,8 @@ uint64_t tn__replica_remove(struct tn__replica *replica, uint32_t group, tn_time
         gone->executor = NULL;
     }
     tn__outbox_fail(&replica->outbox, &gone->line, UINT64_MAX);
+    tn__value_pool_charge(&replica->budget.members, &gone->charges.members, 0);
+    tn__value_pool_charge(&replica->budget.machines, &gone->charges.machines, 0);
     gone->log = NULL;
     gone->held = NULL;
     gone->look_at = TN_TIME_NEVER;
@@ -518,6 +521,15 @@ static void publish_reads(struct tn__replica *replica, const struct tn__replica_
     }
 }
 
+static void step_within_budget(struct tn__replica *replica, struct tn__replica_group *group,
+                               const struct tn_log_event *event)
+{
+    struct tn__value_pool *pool = &replica->budget.members;
+    tn__log_set_share(group->log, tn__value_pool_share(pool, group->charges.members));
+    tn_log_step(group->log, event, &replica->log_effects);
+    tn__value_pool_charge(pool, &group->charges.members, tn__log_kept_bytes(group->log));
+}
+
 void tn__replica_step(struct tn__replica *replica, struct tn__replica_group *group,
                       const struct tn_log_event *event)
 {
@@ -525,7 +537,7 @@ void tn__replica_step(struct tn__replica *replica, struct tn__replica_group *gro
     if (replica->watch.log_event != NULL) {
         replica->watch.log_event(replica->watch.context, group->id, event);
     }
-    tn_log_step(group->log, event, &replica->log_effects);
+    step_within_budget(replica, group, event);
     publish_reads(replica, group); /* R5: before any message of this step leaves */
     carry_out(replica, group);
     tn__replica_follow(replica, group);
@@ -568,7 +580,7 @@ void tn__replica_run_message(struct tn__replica *replica, struct tn__outbox_slot
         .entries = entries,
         .entries_count = slot->message.entries_count,
     };
-    tn_log_step(group->log, &event, &replica->log_effects);
+    step_within_budget(replica, group, &event);
     publish_reads(replica, group); /* R5: the node's own vote may commit a slot */
     tn__outbox_free(&replica->outbox, slot, false);
     carry_out(replica, group);
@@ -763,6 +775,7 @@ void tn__replica_connected_bulk(struct tn__replica *replica, uint32_t member, tn
 uint32_t tn__replica_check_groups(const struct tn__replica *replica)
 {
     uint32_t waiting = 0;
+    struct tn__value_charges charged = {0};
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         const struct tn__replica_group *group = &replica->groups[replica->order[i]];
         tn_assert(group->presence != TN__GROUP_FREE);
@@ -771,6 +784,8 @@ uint32_t tn__replica_check_groups(const struct tn__replica *replica)
         tn_assert(group->presence == TN__GROUP_HERE || waits == 0);
         tn_assert(group->look_at >= replica->look_at);
         waiting += waits;
+        charged.members += group->charges.members;
+        charged.machines += group->charges.machines;
         uint32_t place = replica->heap_places[group - replica->groups];
         tn_time deadline = deadline_of(group);
         tn_assert((place != 0) == (deadline != TN_TIME_NEVER));
@@ -779,5 +794,9 @@ uint32_t tn__replica_check_groups(const struct tn__replica *replica)
             tn__replica_calls_check(group);
         }
     }
+    const struct tn__value_budget *budget = &replica->budget;
+    tn_assert(charged.members == budget->members.used && charged.members <= budget->members.bytes);
+    tn_assert(charged.machines == budget->machines.used &&
+              charged.machines <= budget->machines.bytes);
     return waiting;
 }

@@ -735,6 +735,16 @@ static void draw_with_jobs(const struct tn__swarm_request *request, struct tn__s
     swarm->world.service.quota_bytes = 100000ULL * swarm->callers.value_bytes_max;
 }
 
+/* A third of the worlds with logs get a budget of a few values, or of none. This has its own random
+ * numbers, and so changes no other choice. */
+static void pick_value_budget(struct tn__world_options *world)
+{
+    uint64_t random = world->seed + 1;
+    if (tn__random_below(&random, 3) == 0 && world->groups_count > 0) {
+        world->value_budget_bytes = PICK(&random, 2, 256, 1024, 4096, 16384);
+    }
+}
+
 void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *swarm)
 {
     if (tn__workload_is_calm(request->workload)) {
@@ -743,6 +753,9 @@ void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *s
         draw_with_jobs(request, swarm);
     } else {
         draw_options(request, swarm);
+    }
+    if (request->aims) {
+        pick_value_budget(&swarm->world);
     }
 }
 
@@ -846,4 +859,8 @@ static void print_options(const struct tn__swarm *swarm, struct tn__text *text)
 void tn__swarm_print(const struct tn__swarm *swarm, struct tn__text *text)
 {
     (tn__swarm_is_calm(swarm) ? tn__swarm_print_calm : print_options)(swarm, text);
+    if (swarm->world.value_budget_bytes != 0) {
+        tn__text_add(text, "bytes of a node for committed values %" PRIu64 "\n",
+                     swarm->world.value_budget_bytes);
+    }
 }

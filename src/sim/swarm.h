@@ -63,11 +63,11 @@ struct tn__swarm_request {
     tn__fault_set without; /* faults to leave off, which changes nothing else that is drawn */
     uint64_t seed;
     enum tn__workload workload;
-    uint32_t nodes;   /* 0, or a fixed count */
-    bool is_slow;     /* only worlds with distances, bandwidths, or one of TN_SLOW_FAULTS */
-    bool aims;        /* with AT_MARK, stress of the storage and comparisons; tenure-sim sets it */
-    bool prepares;    /* the registers have prepare_value(), if the seed begins at its level (N7) */
-    tn_time write_ns; /* a calm world's mean time between two values; 0: by the seed */
+    uint32_t nodes; /* 0, or a fixed count */
+    bool is_slow;   /* only worlds with distances, bandwidths, or one of TN_SLOW_FAULTS */
+    bool aims;      /* with AT_MARK, storage stress, comparisons and small budgets, as tenure-sim */
+    bool prepares;  /* the registers have prepare_value(), if the seed begins at its level (N7) */
+    tn_time write_ns;   /* a calm world's mean time between two values; 0: by the seed */
     uint64_t log_bytes; /* a day's bound on the log, a multiple of 1 KiB; 0: 8 MiB */
 };
 

@@ -11,6 +11,7 @@
 #include "log/log_leave.h"
 #include "log/log_prefetch.h"
 #include "log/log_round_trips.h"
+#include "log/log_share.h"
 #include "replica/replica.h"
 
 #define SELF 1U
@@ -117,6 +118,18 @@ void tn__own_log_status(const struct tn_log *log, tn_time now, struct tn_log_sta
     (void)log;
     (void)now;
     *status = (struct tn_log_status){0};
+}
+
+void tn__log_set_share(struct tn_log *log, uint64_t bytes)
+{
+    (void)log;
+    (void)bytes;
+}
+
+uint64_t tn__log_kept_bytes(const struct tn_log *log)
+{
+    (void)log;
+    return 0;
 }
 
 size_t tn__log_enlarged_size(const struct tn_log *log)

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "log/log_share.h"
 #include "log/log_witness.h"
 #include "support/log_cluster.h"
 
@@ -507,6 +508,22 @@ static void X6_a_member_that_learns_of_a_commit_late_stays_a_copy(void **state)
     cluster_free(cluster);
 }
 
+static void X6_a_member_stays_a_copy_if_the_leader_has_no_memory_for_what_it_accepted(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(7);
+    tn__log_set_share(cluster->nodes[A].log, 0);
+    cluster->filter = drop_heartbeats;
+    cluster_propose(cluster, A, 3);
+    pass(cluster, TN_MILLISECOND);
+    assert_int_equal(log_cluster_status(cluster, A).committed, 3);
+    assert_int_equal(tn__log_kept_bytes(cluster->nodes[A].log), 0);
+    assert_true(log_cluster_status(cluster, B).committed < 3);
+    assert_int_equal(tn__log_holders(cluster->nodes[A].log), BIT(A) | BIT(B));
+    assert_int_equal(tn__log_resting(cluster->nodes[A].log), BIT(W));
+    cluster_free(cluster);
+}
+
 static bool drop_accepts(struct log_cluster *cluster, uint32_t from, uint32_t to,
                          const struct tn_log_message *message)
 {
@@ -560,6 +577,7 @@ int main(void)
         cmocka_unit_test(X6_a_member_that_needs_a_checkpoint_is_no_copy_however_little_it_lags),
         cmocka_unit_test(X6_a_member_that_cannot_fetch_a_slot_is_no_copy_however_little_it_lags),
         cmocka_unit_test(X6_a_member_that_learns_of_a_commit_late_stays_a_copy),
+        cmocka_unit_test(X6_a_member_stays_a_copy_if_the_leader_has_no_memory_for_what_it_accepted),
         cmocka_unit_test(X6_a_member_that_misses_only_uncommitted_slots_stays_a_copy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

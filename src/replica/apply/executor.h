@@ -15,7 +15,8 @@
  *   taken  The executor is done with an item and its caller, then stores `taken` (release). The
  *          loop loads `taken` (acquire), then gives back the payload and frees the block.
  *
- * The queue is bounded. When it is full, the loop only counts what is committed:
+ * The queue is bounded by its options, and by the group's share of the node's budget
+ * (value_budget.h). When it is full, the loop only counts what is committed:
  *
  *   FOLLOWING --- the queue is full ---> BEHIND --- all that is committed is queued ---> FOLLOWING
  *
@@ -269,6 +270,8 @@ struct tn__executor {
     struct tn__executor_place last;   /* where the next item goes */
     struct tn__executor_place oldest; /* the first item that is not released */
     uint64_t bytes;                   /* of values between `oldest` and `last` */
+    uint64_t share_bytes;             /* a bound like `bytes_max`; the replica sets it */
+    uint64_t next_bytes;              /* of the value that did not fit, or else of the last one */
     uint64_t queued;                  /* the last slot that was put into the queue */
     uint64_t passed;                  /* the last slot that was released */
     uint64_t reading;                 /* first slot that is being read back; 0: none is */

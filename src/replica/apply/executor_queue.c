@@ -124,6 +124,7 @@ int tn__executor_new(struct tn__executor **executor, const struct tn__executor_o
                options->machines_count * sizeof(options->machines[0]));
     }
     made->options.machines = made->machines;
+    made->share_bytes = UINT64_MAX;
     made->options.committed = options->is_witness ? options->state->slot : options->committed;
     made->committed = made->readable = made->options.committed;
     made->executed = made->queued = made->passed = options->state->slot;
@@ -313,6 +314,20 @@ static void publish_entries(struct tn__executor *executor)
     atomic_store_explicit(&executor->put, executable_end(executor), memory_order_release);
 }
 
+static uint64_t bytes_limit(const struct tn__executor *executor)
+{
+    return tn__smaller(executor->options.bytes_max, executor->share_bytes);
+}
+
+/* How many more values of `next_bytes` fit into the queue. An empty queue takes one of any size. */
+static uint64_t count_fitting(const struct tn__executor *executor)
+{
+    uint64_t limit = bytes_limit(executor);
+    uint64_t free_bytes = limit - tn__smaller(limit, executor->bytes);
+    uint64_t count = free_bytes / tn__larger(executor->next_bytes, 1);
+    return executor->bytes == 0 ? tn__larger(count, 1) : count;
+}
+
 /* Queue as many of these entries as there is room for. */
 static void queue_entries(struct tn__executor *executor, const struct tn_log_entry *entries,
                           uint32_t count)
@@ -321,8 +336,8 @@ static void queue_entries(struct tn__executor *executor, const struct tn_log_ent
         const struct tn_log_value *value = &entries[i].value;
         tn_assert(entries[i].slot == executor->queued + 1); /* P8 */
         tn_assert(value->kind != TN_LOG_VALUE_NONE);
-        bool fits =
-            executor->bytes == 0 || executor->bytes + value->bytes <= executor->options.bytes_max;
+        executor->next_bytes = value->bytes;
+        bool fits = executor->bytes == 0 || executor->bytes + value->bytes <= bytes_limit(executor);
         struct tn__executor_item *item = fits ? find_room(executor) : NULL;
         if (item == NULL) {
             break;
@@ -397,7 +412,8 @@ void tn__executor_log_ends(struct tn__executor *executor, uint64_t slot)
 
 /* ---- Reading back ---------------------------------------------------------------------------- */
 
-/* Have the next entries read back, if some are missing and half the queue is free. */
+/* Have the next entries read back, if some are missing and half the queue is free. Only about
+ * as many are read as will fit, because the others would be read again. */
 static void read_entries_back(struct tn__executor *executor, tn_time now)
 {
     const struct tn__executor_options *options = &executor->options;
@@ -406,14 +422,20 @@ static void read_entries_back(struct tn__executor *executor, tn_time now)
         executor->read_at = 0;
         return;
     }
-    if (executor->reading != 0 || executor->queued >= executor->readable ||
-        executor->loading.is_under_way || now < executor->read_at ||
-        used > options->items_max / 2 || executor->bytes > options->bytes_max / 2) {
+    if (now < executor->read_at) {
         return;
     }
-    uint64_t room = options->items_max - used;
+    executor->read_at = 0; /* also if the share has shrunk: then a release brings the next try */
+    if (executor->reading != 0 || executor->queued >= executor->readable ||
+        executor->loading.is_under_way || used > options->items_max / 2 ||
+        executor->bytes > bytes_limit(executor) / 2) {
+        return;
+    }
+    uint64_t room = tn__smaller(options->items_max - used, count_fitting(executor));
     uint64_t missing = executor->readable - executor->queued;
-    executor->read_at = 0;
+    if (room == 0) {
+        return;
+    }
     executor->reading = executor->queued + 1;
     if (!options->read_back(options->context, executor->reading,
                             executor->reading + (missing < room ? missing : room))) {

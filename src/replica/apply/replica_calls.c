@@ -64,6 +64,20 @@ static bool awaits_commits(const struct tn__replica_group *group)
     return group->is_awaited || (group->proposals != NULL && group->proposals->awaits_turns);
 }
 
+/* Before a call that may queue entries, or have them read back (value_budget.h). */
+static void give_share(const struct tn__replica_group *group)
+{
+    group->executor->share_bytes =
+        tn__value_pool_share(&group->replica->budget.machines, group->charges.machines);
+}
+
+/* After such a call, which may also have released entries. */
+static void charge_queue(struct tn__replica_group *group)
+{
+    tn__value_pool_charge(&group->replica->budget.machines, &group->charges.machines,
+                          group->executor->bytes);
+}
+
 /* Invariant 4. */
 static void watch_executor(struct tn__replica_group *group)
 {
@@ -126,7 +140,9 @@ void tn__replica_look_executed(struct tn__replica_group *group)
     if (asks) {
         tn__executor_ask(executor);
     }
+    give_share(group);
     uint64_t applied = tn__executor_turn(executor, now);
+    charge_queue(group);
     tn_assert(applied >= group->applied && applied <= tn__executor_executed(executor));
     group->moves = applied > group->applied;
     group->release_at =
@@ -382,7 +398,9 @@ void tn__replica_calls_commit(struct tn__replica_group *group, const struct tn_l
     } else if (group->executor != NULL) {
         struct tn__executor *executor = group->executor;
         uint64_t put = atomic_load(&executor->put);
+        give_share(group);
         tn__executor_commit(executor, entries, count);
+        charge_queue(group);
         tn__reads_queue(&group->reads);
         if (atomic_load(&executor->put) == put && !tn__executor_is_behind(executor)) {
             watch_executor(group); /* K8: the entries wait for their write, which wakes it */
@@ -440,7 +458,9 @@ void tn__replica_calls_loaded(struct tn__replica_group *group, const struct tn_l
                               uint32_t count)
 {
     tn_assert(group->executor != NULL);
+    give_share(group);
     tn__executor_loaded(group->executor, entries, count, group->replica->now);
+    charge_queue(group);
     tn__reads_queue(&group->reads);
     tn__replica_wake_executor(group, true);
 }

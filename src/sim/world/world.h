@@ -92,9 +92,10 @@ struct tn__world_options {
     tn_time replay_ns;         /* so does one that a slow machine has executed so long; 0: never */
     tn_time grace_ns;          /* K3: no checkpoint is due for so long after an opening */
     uint64_t keep_slots;       /* of the log below a checkpoint */
-    uint32_t awaits;           /* 1: at half of the nodes, clients wait for each commit (C1) */
-    uint32_t store;            /* 1: group 0 is a key-value store, with etcd's server on it */
-    uint32_t unsafe;           /* enum tn__world_unsafe, a set: for canaries */
+    uint64_t value_budget_bytes; /* of each node, for committed values; 0: the default */
+    uint32_t awaits;             /* 1: at half of the nodes, clients wait for each commit (C1) */
+    uint32_t store;              /* 1: group 0 is a key-value store, with etcd's server on it */
+    uint32_t unsafe;             /* enum tn__world_unsafe, a set: for canaries */
     uint32_t unchecked;     /* 1: lease.tables are taken as they are, also if they break T2 or T3 */
     uint32_t changes;       /* 1: members come and go, and the last group is the cluster log */
     uint32_t listed_count;  /* so many of the first names run with the list of just these (G1) */

@@ -123,6 +123,11 @@ void tn__sim_levels_judge_groups(const struct tn__world_process *process);
 void tn__sim_levels_judge_frame(const struct tn__world_process *process, uint32_t member,
                                 uint8_t version);
 
+/* ---- world_budget.c -------------------------------------------------------------------------- */
+
+/* The process has ended a turn. */
+void tn__sim_judge_budget(const struct tn__world_process *process);
+
 /* ---- world_store.c --------------------------------------------------------------------------- */
 
 int tn__sim_node_file_open(struct tn__world_process *process, char *why, size_t why_size);

@@ -73,6 +73,7 @@ static void check_turn(struct tn__world_process *process)
     tn__replica_check(process->replica);
     tn__recovery_check(&process->recovery);
     tn__sim_levels_judge_groups(process);
+    tn__sim_judge_budget(process);
     if (process->lease_event != 0) {
         tn_lease_check(process->lease, local);
     }
@@ -505,6 +506,7 @@ static void open_replica(struct tn__world_process *process)
         .groups_max = TN_WORLD_GROUPS_MAX,
         .level = tn__level_of_protocol(process->greeting.hello.version_min),
         .level_known = process->level_known,
+        .value_budget_bytes = wanted->value_budget_bytes,
     };
     memcpy(options.frames.members, wanted->log.nodes, sizeof(wanted->log.nodes));
     const struct tn__roster *roster = &process->node_file.record.members;
