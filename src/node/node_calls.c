@@ -3,6 +3,7 @@
  * A call lies on its caller's stack and is linked into a list under a mutex; the loop takes the
  * whole list, carries it out in order and tells each caller. So nothing is allocated, and what is
  * bounded is the number of callers that wait. On the loop itself a call is carried out directly.
+ * The loop wakes a caller after it has unlocked the mutex, and the caller returns without it.
  *
  * A query is a call that only reads. Its caller may hold a mutex for which a callback waits, so it
  * must not wait for that callback. Before each callback the loop answers the waiting queries, and
@@ -54,9 +55,9 @@ bool tn__node_on_loop(const struct tn_node *node)
     return this_loop == node;
 }
 
-/* Under the mutex: queue the call, and wait for its result. */
-static int await_loop(struct tn__node_calls *calls, struct tn__node_call *call, bool is_query,
-                      bool must)
+/* Under the mutex. After TN_OK the caller must wait for the result. */
+static int enqueue(struct tn__node_calls *calls, struct tn__node_call *call, bool is_query,
+                   bool must)
 {
     if (calls->closed) {
         return TN_ERROR_CLOSED;
@@ -65,9 +66,7 @@ static int await_loop(struct tn__node_calls *calls, struct tn__node_call *call, 
         calls->refused += 1;
         return TN_ERROR_BUSY;
     }
-    if (pthread_cond_init(&call->finished, NULL) != 0) {
-        return TN_ERROR_NO_MEMORY;
-    }
+    tn__completion_init(&call->finished);
     if (is_query) {
         call->next = calls->queries;
         calls->queries = call;
@@ -77,10 +76,12 @@ static int await_loop(struct tn__node_calls *calls, struct tn__node_call *call, 
     }
     calls->count += 1;
     uv_async_send(&calls->wake); /* under the mutex: the handle is there while not closed */
-    while (!call->done) {
-        pthread_cond_wait(&call->finished, &calls->mutex);
-    }
-    pthread_cond_destroy(&call->finished);
+    return TN_OK;
+}
+
+static int await_result(struct tn__node_call *call)
+{
+    tn__completion_wait(&call->finished);
     return call->result;
 }
 
@@ -100,9 +101,9 @@ int tn__node_call(struct tn_node *node, int (*function)(struct tn_node *node, vo
     }
     struct tn__node_call call = {.function = function, .argument = argument};
     pthread_mutex_lock(&node->calls.mutex);
-    int result = await_loop(&node->calls, &call, false, must);
+    int error = enqueue(&node->calls, &call, false, must);
     pthread_mutex_unlock(&node->calls.mutex);
-    return result;
+    return error == TN_OK ? await_result(&call) : error;
 }
 
 int tn__node_query(struct tn_node *node, int (*function)(struct tn_node *node, void *argument),
@@ -114,30 +115,31 @@ int tn__node_query(struct tn_node *node, int (*function)(struct tn_node *node, v
     struct tn__node_calls *calls = &node->calls;
     struct tn__node_call call = {.function = function, .argument = argument};
     pthread_mutex_lock(&calls->mutex);
-    int result = atomic_load(&calls->is_lent) && !calls->closed
-                     ? function(node, argument)
-                     : await_loop(calls, &call, true, false);
+    bool runs_here = atomic_load(&calls->is_lent) && !calls->closed;
+    int result = runs_here ? function(node, argument) : enqueue(calls, &call, true, false);
     pthread_mutex_unlock(&calls->mutex);
-    return result;
+    return runs_here || result != TN_OK ? result : await_result(&call);
 }
 
-/* Under the mutex. */
-static void finish(struct tn__node_calls *calls, struct tn__node_call *call, int result)
-{
-    calls->count -= 1;
-    call->result = result;
-    call->done = true;
-    pthread_cond_signal(&call->finished);
-}
-
-/* Under the mutex. */
-static void answer_queries(struct tn_node *node)
+/* Under the mutex. Returns the list of the answered queries, for wake_callers(). */
+static struct tn__node_call *answer_queries(struct tn_node *node)
 {
     struct tn__node_calls *calls = &node->calls;
-    while (calls->queries != NULL) {
-        struct tn__node_call *call = calls->queries;
-        calls->queries = call->next;
-        finish(calls, call, calls->closed ? TN_ERROR_CLOSED : call->function(node, call->argument));
+    struct tn__node_call *answered = calls->queries;
+    calls->queries = NULL;
+    for (struct tn__node_call *call = answered; call != NULL; call = call->next) {
+        call->result = calls->closed ? TN_ERROR_CLOSED : call->function(node, call->argument);
+        calls->count -= 1;
+    }
+    return answered;
+}
+
+static void wake_callers(struct tn__node_call *call)
+{
+    while (call != NULL) {
+        struct tn__node_call *next = call->next; /* the call is gone after the signal */
+        tn__completion_signal(&call->finished);
+        call = next;
     }
 }
 
@@ -148,9 +150,10 @@ bool tn__node_lend(void)
         return false;
     }
     pthread_mutex_lock(&calls->mutex);
-    answer_queries(this_loop);
+    struct tn__node_call *answered = answer_queries(this_loop);
     atomic_store(&calls->is_lent, true);
     pthread_mutex_unlock(&calls->mutex);
+    wake_callers(answered);
     return true;
 }
 
@@ -174,19 +177,18 @@ static void answer_all(struct tn_node *node, bool carry_out)
     calls->first = NULL;
     calls->last = NULL;
     node->counters.requests_refused = calls->refused;
-    answer_queries(node);
+    struct tn__node_call *answered = answer_queries(node);
+    pthread_mutex_unlock(&calls->mutex);
+    wake_callers(answered);
     while (call != NULL) {
-        struct tn__node_call *next = call->next; /* the call is its caller's once it is done */
-        int result = TN_ERROR_CLOSED;
-        if (carry_out) {
-            pthread_mutex_unlock(&calls->mutex);
-            result = call->function(node, call->argument);
-            pthread_mutex_lock(&calls->mutex);
-        }
-        finish(calls, call, result);
+        struct tn__node_call *next = call->next; /* the call is gone after the signal */
+        call->result = carry_out ? call->function(node, call->argument) : TN_ERROR_CLOSED;
+        pthread_mutex_lock(&calls->mutex);
+        calls->count -= 1;
+        pthread_mutex_unlock(&calls->mutex);
+        tn__completion_signal(&call->finished);
         call = next;
     }
-    pthread_mutex_unlock(&calls->mutex);
 }
 
 void tn__node_calls_run(struct tn_node *node)

@@ -6,12 +6,9 @@
  * member that another node has already reported, and does not refuse them as unknown. The change of
  * a group waits for that read until its deadline, as a program may ask for it at its start. */
 #define _GNU_SOURCE
-#include <errno.h>
-#include <semaphore.h>
 #include <string.h>
 #include <time.h>
 
-#include "base/assert.h"
 #include "base/numbers.h"
 #include "node/group/node_groups.h"
 #include "node/node_obstacles.h"
@@ -31,18 +28,17 @@ struct request {
     const char *name; /* the member of the cluster that the change is about */
     struct tn__text why;
     int result;
-    sem_t ended;
+    struct tn__completion ended;
 };
 
-/* Run `begin` on the loop. If it succeeds, wait until `ended` is posted. */
+/* Run `begin` on the loop. If it succeeds, wait until `ended` is signalled. */
 static int run_request(struct request *request, int (*begin)(struct tn_node *node, void *argument))
 {
-    sem_init(&request->ended, 0, 0); /* does not fail on Linux */
+    tn__completion_init(&request->ended);
     int error = tn__node_call(request->node, begin, request, false);
-    while (error == TN_OK && sem_wait(&request->ended) != 0) {
-        tn_assert(errno == EINTR);
+    if (error == TN_OK) {
+        tn__completion_wait(&request->ended);
     }
-    sem_destroy(&request->ended);
     return error == TN_OK ? request->result : error;
 }
 
@@ -71,7 +67,7 @@ static void end_request(struct tn__member_change *change, tn_time now)
                                 &request->why);
     }
     tn__node_cancel_change(request->node, change);
-    sem_post(&request->ended);
+    tn__completion_signal(&request->ended);
 }
 
 static int begin_on_loop(struct tn_node *node, void *argument)
@@ -95,7 +91,7 @@ static int begin_on_loop(struct tn_node *node, void *argument)
 static void end_reading(struct tn__member_change *change, tn_time now)
 {
     (void)now;
-    sem_post(&((struct request *)(void *)change)->ended);
+    tn__completion_signal(&((struct request *)(void *)change)->ended);
 }
 
 static int read_on_loop(struct tn_node *node, void *argument)

@@ -29,6 +29,7 @@
 #include "node/node_stop.h"
 
 #include "base/pause.h"
+#include "os/completion.h"
 
 /* ---- Ports ------------------------------------------------------------------------------- */
 
@@ -53,8 +54,7 @@ struct tn__node_call {
     int (*function)(struct tn_node *node, void *argument); /* on the loop; its result is returned */
     void *argument;
     int result;
-    bool done;
-    pthread_cond_t finished;
+    struct tn__completion finished;
 };
 
 struct tn__node_calls {

@@ -46,9 +46,9 @@ static void publish(struct tn_node_lease *lease, uint64_t token, tn_time deadlin
     leases->owned_count += deadline != 0;
     tn__lease_words_write(&lease->words, token, deadline);
     if (deadline != 0 && atomic_load(&leases->waiters) > 0) {
-        pthread_mutex_lock(&leases->mutex);
-        pthread_cond_broadcast(&leases->changed);
+        pthread_mutex_lock(&leases->mutex); /* a waiter that has read the old words sleeps now */
         pthread_mutex_unlock(&leases->mutex);
+        pthread_cond_broadcast(&leases->changed);
     }
 }
 
@@ -223,8 +223,8 @@ void tn__node_leases_close(struct tn_node *node)
 {
     pthread_mutex_lock(&node->leases.mutex);
     node->leases.closed = true;
-    pthread_cond_broadcast(&node->leases.changed);
     pthread_mutex_unlock(&node->leases.mutex);
+    pthread_cond_broadcast(&node->leases.changed);
 }
 
 void tn__node_lease_tell(struct tn_node *node, uint32_t table, const char *name,

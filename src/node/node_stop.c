@@ -2,7 +2,6 @@
 #define _GNU_SOURCE
 #include "node/node_internal.h"
 
-#include <semaphore.h>
 #include <string.h>
 
 #include "base/random.h"
@@ -72,7 +71,7 @@ static void release_names(struct tn_node *node, release_rule *rule)
 struct tn__group_closer {
     struct tn__group_closer *next;
     uint32_t key;
-    sem_t stopped;
+    struct tn__completion stopped;
 };
 
 static int stop_group_on_loop(struct tn_node *node, void *argument)
@@ -90,12 +89,10 @@ static int stop_group_on_loop(struct tn_node *node, void *argument)
 void tn__node_stop_group(struct tn_node *node, uint32_t key)
 {
     struct tn__group_closer closer = {.key = key};
-    (void)sem_init(&closer.stopped, 0, 0); /* does not fail on Linux */
+    tn__completion_init(&closer.stopped);
     if (tn__node_call(node, stop_group_on_loop, &closer, true) == TN_OK) { /* else all have ended */
-        while (sem_wait(&closer.stopped) != 0) {                           /* a signal came */
-        }
+        tn__completion_wait(&closer.stopped);
     }
-    (void)sem_destroy(&closer.stopped);
 }
 
 static void wake_closers(struct tn_node *node)
@@ -105,7 +102,7 @@ static void wake_closers(struct tn_node *node)
         struct tn__group_closer *closer = *link;
         if (tn__replica_group_has_stopped(node->replica, closer->key, node->now)) {
             *link = closer->next;
-            (void)sem_post(&closer->stopped);
+            tn__completion_signal(&closer->stopped);
         } else {
             link = &closer->next;
         }

@@ -278,8 +278,8 @@ void tn__node_file_writer_note(struct tn_node *node)
                         : node->greeting.out_of_date ? TN_DIRECTORY_OUT_OF_DATE
                                                      : TN_DIRECTORY_IN_USE;
         writer->noted = true;
-        pthread_cond_signal(&writer->worker.wanted);
         pthread_mutex_unlock(&writer->worker.mutex);
+        pthread_cond_signal(&writer->worker.wanted);
     }
 }
 
@@ -289,8 +289,8 @@ void tn__node_file_writer_level(struct tn_node *node, uint32_t level)
     if (writer->worker.running) { /* else the node stops */
         pthread_mutex_lock(&writer->worker.mutex);
         writer->next_level = level;
-        pthread_cond_signal(&writer->worker.wanted);
         pthread_mutex_unlock(&writer->worker.mutex);
+        pthread_cond_signal(&writer->worker.wanted);
     }
 }
 
@@ -302,8 +302,8 @@ void tn__node_file_writer_append(struct tn_node *node, const struct tn_record *r
     tn_assert(!writer->pending || record->write > writer->next.write);
     writer->next = *record;
     writer->pending = true;
-    pthread_cond_signal(&writer->worker.wanted);
     pthread_mutex_unlock(&writer->worker.mutex);
+    pthread_cond_signal(&writer->worker.wanted);
 }
 
 void tn__node_file_writer_stop(struct tn_node *node)

@@ -52,9 +52,9 @@ bool tn__readings_ask(struct tn__readings *readings, struct tn__reading *reading
         *(queue->first == NULL ? &queue->first : &queue->last->next) = reading;
         queue->last = reading;
         readings->count += 1;
-        pthread_cond_signal(&readings->worker.wanted);
     }
     pthread_mutex_unlock(&readings->worker.mutex);
+    pthread_cond_signal(&readings->worker.wanted);
     return taken;
 }
 

@@ -71,7 +71,7 @@ struct attempt {
     uint64_t random;
     int error;
     char failure[TN_WHY_BYTES_MAX + 1]; /* which machine has caused the error, and why; or "" */
-    sem_t ended;
+    struct tn__completion ended;
 };
 
 static int prepare_on_loop(struct tn_node *node, void *argument)
@@ -101,7 +101,7 @@ static void export_on_applier(void *data, const struct tn_read_result *result)
                    sizeof(attempt->failure));
         }
     }
-    (void)sem_post(&attempt->ended);
+    tn__completion_signal(&attempt->ended);
 }
 
 /* Return the time until `deadline`, but at least 1 ns: a timeout of 0 selects the default. */
@@ -113,12 +113,12 @@ static tn_time time_until(tn_time deadline)
 
 static int open_export(struct attempt *attempt, tn_time deadline)
 {
-    (void)sem_init(&attempt->ended, 0, 0); /* this does not fail on Linux */
+    tn__completion_init(&attempt->ended);
     int error = tn_group_read(attempt->group, TN_READ_LATEST, time_until(deadline),
                               export_on_applier, attempt);
-    while (error == TN_OK && sem_wait(&attempt->ended) != 0) { /* a signal came */
+    if (error == TN_OK) {
+        tn__completion_wait(&attempt->ended);
     }
-    (void)sem_destroy(&attempt->ended);
     return error == TN_OK ? attempt->error : error;
 }
 

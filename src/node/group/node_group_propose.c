@@ -11,6 +11,7 @@
 #include "node/group/node_group_cause.h"
 #include "node/group/node_groups.h"
 #include "os/clock.h"
+#include "os/completion.h"
 
 /* Above this the caller computes the digest of the value, below it the loop: combining two digests
  * costs about as much as computing one of so many bytes. */
@@ -415,47 +416,23 @@ bool tn_group_current(const struct tn_group *group)
 
 /* A thread that waits for the outcome of a proposal or a read. */
 struct waiter {
-    pthread_mutex_t mutex;
-    pthread_cond_t ended;
-    bool done;
+    struct tn__completion ended;
     struct tn_proposal_result result; /* of a proposal */
     struct tn_read_result read;       /* of a read */
     void *reply;
     size_t capacity;
 };
 
-#define WAITER                                                                                     \
-    {                                                                                              \
-        .mutex = PTHREAD_MUTEX_INITIALIZER, .ended = PTHREAD_COND_INITIALIZER                      \
-    }
-
-static void wake(struct waiter *waiter)
-{
-    waiter->done = true;
-    pthread_cond_signal(&waiter->ended); /* under the mutex: the waiter's stack lasts that long */
-    pthread_mutex_unlock(&waiter->mutex);
-}
-
-static void wait_for(struct waiter *waiter)
-{
-    pthread_mutex_lock(&waiter->mutex);
-    while (!waiter->done) {
-        pthread_cond_wait(&waiter->ended, &waiter->mutex);
-    }
-    pthread_mutex_unlock(&waiter->mutex);
-}
-
 static void on_proposed(void *data, const struct tn_proposal_result *result)
 {
     struct waiter *waiter = data;
-    pthread_mutex_lock(&waiter->mutex);
     waiter->result = *result;
     size_t count = result->bytes_count < waiter->capacity ? result->bytes_count : waiter->capacity;
     if (count > 0) {
         memcpy(waiter->reply, result->bytes, count);
     }
     waiter->result.bytes = waiter->reply;
-    wake(waiter);
+    tn__completion_signal(&waiter->ended);
 }
 
 int tn__own_group_propose_wait(struct tn_group *group, const void *bytes, size_t count,
@@ -465,12 +442,11 @@ int tn__own_group_propose_wait(struct tn_group *group, const void *bytes, size_t
     if (tn__node_is_served_here(group->node)) {
         return TN_ERROR_WRONG_THREAD;
     }
-    struct waiter waiter = WAITER;
-    waiter.reply = reply;
-    waiter.capacity = capacity;
+    struct waiter waiter = {.reply = reply, .capacity = capacity};
+    tn__completion_init(&waiter.ended);
     int error = tn__own_group_propose(group, bytes, count, options, on_proposed, &waiter, NULL);
     if (error == 0) {
-        wait_for(&waiter);
+        tn__completion_wait(&waiter.ended);
         error = waiter.result.error;
     }
     if (result != NULL) {
@@ -483,9 +459,8 @@ int tn__own_group_propose_wait(struct tn_group *group, const void *bytes, size_t
 static void on_read(void *data, const struct tn_read_result *result)
 {
     struct waiter *waiter = data;
-    pthread_mutex_lock(&waiter->mutex);
     waiter->read = *result;
-    wake(waiter);
+    tn__completion_signal(&waiter->ended);
 }
 
 int tn__own_group_read_wait(struct tn_group *group, enum tn_read_kind kind, tn_time timeout_ns,
@@ -494,10 +469,11 @@ int tn__own_group_read_wait(struct tn_group *group, enum tn_read_kind kind, tn_t
     if (tn__node_is_served_here(group->node)) {
         return TN_ERROR_WRONG_THREAD;
     }
-    struct waiter waiter = WAITER;
+    struct waiter waiter = {0};
+    tn__completion_init(&waiter.ended);
     int error = tn_group_read(group, kind, timeout_ns, on_read, &waiter);
     if (error == 0) {
-        wait_for(&waiter);
+        tn__completion_wait(&waiter.ended);
         error = waiter.read.error;
     }
     if (result != NULL) {

@@ -62,7 +62,7 @@ static int query_on_loop(struct tn_node *node, void *argument)
 struct store_read {
     struct tn__reading reading;
     struct tn_log_value *value;
-    sem_t done;
+    struct tn__completion done;
     int error;
 };
 
@@ -75,7 +75,7 @@ static void take_value(struct tn__reading *reading, int error, const struct tn_l
         *read->value = entries[0].value;
         retain_value(read->value);
     }
-    (void)sem_post(&read->done);
+    tn__completion_signal(&read->done);
 }
 
 static int read_from_store(struct value_query *query)
@@ -85,12 +85,11 @@ static int read_from_store(struct value_query *query)
                                           .slot = query->slot,
                                           .slot_end = query->slot + 1,
                                           .take = take_value}};
-    (void)sem_init(&read.done, 0, 0);
+    tn__completion_init(&read.done);
     if (!tn__readings_ask(&query->group->groups->readings, &read.reading)) {
         return TN_ERROR_BUSY;
     }
-    while (sem_wait(&read.done) != 0) {
-    }
+    tn__completion_wait(&read.done);
     return read.error;
 }
 
