@@ -31,6 +31,7 @@ static void watch_link(struct link *link)
         tn__link_send_empty(link);
     }
     link->sent = false;
+    tn__stream_trim(link->stream);
 }
 
 /* ---- Round trips ------------------------------------------------------------------------- */

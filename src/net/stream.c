@@ -1,7 +1,8 @@
 /* Streams on libuv. See stream.h for the rules; this file carries bytes, dial.c makes connections.
  *
  * States: DIALLING -> GREETING (TLS only) -> OPEN -> CLOSING -> gone.
- * inv. 1: a uv_write is in flight if and only if `writing_busy`; `sending` belongs to it then.
+ * inv. 1: a uv_write is in flight if and only if `writing_bytes` is not 0. It refers to so many
+ * bytes at the front of `wire`, all of them in chunks.
  * inv. 2: the memory is freed when the handle is closed and no request is in flight. */
 #define _GNU_SOURCE
 #include "net/stream_internal.h"
@@ -17,6 +18,9 @@
 #include <tenure/error.h>
 
 #include "base/assert.h"
+
+/* Pieces of the output in one system call. */
+#define WRITE_PIECES_MAX 16U
 
 int tn__net_error(int uv_error)
 {
@@ -67,17 +71,39 @@ bool tn__buffer_add(struct tn__buffer *buffer, const void *bytes, size_t length)
     return true;
 }
 
-/* Take bytes off the front; an emptied large buffer gives its memory back. */
-static void buffer_take(const struct tn__stream *stream, struct tn__buffer *buffer, size_t length)
+static size_t spare_bytes_max(const struct tn__stream *stream)
 {
-    tn_assert(length <= buffer->length);
-    buffer->length -= length;
-    if (buffer->length > 0) {
-        memmove(buffer->bytes, buffer->bytes + length, buffer->length);
-    } else if (buffer->capacity > stream->kept_bytes_max) {
-        free(buffer->bytes);
-        memset(buffer, 0, sizeof(*buffer));
+    return stream->is_bulk ? TN_NET_BULK_KEPT_BYTES : TN_NET_KEPT_BYTES;
+}
+
+static void trim_input(struct tn__stream *stream, size_t bytes_max)
+{
+    if (stream->kept.length == 0 && stream->kept.capacity > bytes_max) {
+        free(stream->kept.bytes);
+        stream->kept = (struct tn__buffer){0};
     }
+}
+
+/* Take bytes off the front; an emptied large buffer gives its memory back. */
+static void take_input(struct tn__stream *stream, size_t length)
+{
+    struct tn__buffer *kept = &stream->kept;
+    tn_assert(length <= kept->length);
+    kept->length -= length;
+    if (kept->length > 0 && length > 0) {
+        memmove(kept->bytes, kept->bytes + length, kept->length);
+    }
+    trim_input(stream, spare_bytes_max(stream));
+}
+
+void tn__stream_trim(struct tn__stream *stream)
+{
+    if (stream->recent_bytes < TN_NET_INPUT_BYTES) {
+        trim_input(stream, TN_NET_INPUT_BYTES);
+        tn__send_queue_trim(&stream->plain, TN_NET_INPUT_BYTES);
+        tn__send_queue_trim(&stream->wire, TN_NET_INPUT_BYTES);
+    }
+    stream->recent_bytes = 0;
 }
 
 /* ---- Ends ------------------------------------------------------------------------------------ */
@@ -92,9 +118,8 @@ void tn__stream_unref(struct tn__stream *stream)
     tn_assert(stream->net->streams_count > 0);
     stream->net->streams_count -= 1;
     tn__tls_close(stream->tls);
-    free(stream->kept_plain.bytes);
-    free(stream->pending.bytes);
-    free(stream->sending.bytes);
+    tn__send_queue_free(&stream->plain);
+    tn__send_queue_free(&stream->wire);
     free(stream->kept.bytes);
     free(stream);
 }
@@ -147,7 +172,7 @@ static void on_linger_over(uv_timer_t *timer)
 static void finish_if_sent(struct tn__stream *stream)
 {
     uv_os_fd_t file;
-    if (!stream->lingering || stream->writing_busy || stream->pending.length > 0) {
+    if (!stream->lingering || tn__send_queue_length(&stream->wire) > 0) {
         return;
     }
     if (!stream->awaits_end || uv_fileno((const uv_handle_t *)&stream->tcp, &file) != 0 ||
@@ -191,23 +216,30 @@ static void fail_write(struct tn__stream *stream, int status)
 {
     bool is_closed = status == UV_EPIPE || status == UV_ECONNRESET;
     if (is_closed && stream->owner != NULL && stream->events->reads_to_end && !stream->paused) {
-        buffer_take(stream, &stream->pending, stream->pending.length); /* on_read() ends it */
+        /* on_read() ends the stream. */
+        tn__send_queue_remove(&stream->wire, tn__send_queue_length(&stream->wire));
     } else {
         tn__stream_cut(stream, tn__net_error(status), uv_strerror(status));
     }
 }
 
+static void note_sent(struct tn__stream *stream, size_t length)
+{
+    stream->net->bytes_out += length;
+    stream->sent_bytes += length;
+    tn__send_queue_remove(&stream->wire, length);
+}
+
 static void on_written(uv_write_t *request, int status)
 {
     struct tn__stream *stream = request->data;
-    stream->writing_busy = false;
+    size_t length = stream->writing_bytes;
+    stream->writing_bytes = 0;
     if (stream->state == STREAM_CLOSING) {
         tn__stream_unref(stream);
         return;
     }
-    stream->net->bytes_out += stream->sending.length;
-    stream->sent_bytes += stream->sending.length;
-    buffer_take(stream, &stream->sending, stream->sending.length);
+    note_sent(stream, length);
     if (status != 0) {
         fail_write(stream, status);
     } else {
@@ -221,40 +253,76 @@ static void on_written(uv_write_t *request, int status)
     tn__stream_unref(stream);
 }
 
-/* Hand `pending` to the kernel: at once what it takes, the rest by a request. */
-static void send_pending(struct tn__stream *stream)
+/* The first pieces of `wire`. Returns their number. */
+static uint32_t peek_wire(const struct tn__stream *stream, uv_buf_t pieces[WRITE_PIECES_MAX])
 {
-    if (stream->writing_busy || stream->pending.length == 0) {
+    struct tn__span spans[WRITE_PIECES_MAX];
+    uint32_t count = tn__send_queue_peek(&stream->wire, spans, WRITE_PIECES_MAX);
+    for (uint32_t i = 0; i < count; i++) {
+        pieces[i] = (uv_buf_t){.base = (char *)(uintptr_t)spans[i].at, .len = spans[i].count};
+    }
+    return count;
+}
+
+static void begin_write(struct tn__stream *stream)
+{
+    if (!tn__send_queue_close_tail(&stream->wire)) { /* inv. 1 */
+        tn__stream_cut(stream, TN_ERROR_NO_MEMORY, "no memory for what is to be sent");
         return;
     }
-    uv_buf_t buffer = uv_buf_init((char *)stream->pending.bytes, (unsigned)stream->pending.length);
-    int taken = uv_try_write((uv_stream_t *)&stream->tcp, &buffer, 1);
+    uv_buf_t pieces[WRITE_PIECES_MAX];
+    uint32_t count = peek_wire(stream, pieces);
+    stream->write.data = stream;
+    int error = uv_write(&stream->write, (uv_stream_t *)&stream->tcp, pieces, count, on_written);
+    if (error != 0) {
+        tn__stream_cut(stream, tn__net_error(error), uv_strerror(error));
+        return;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        stream->writing_bytes += pieces[i].len;
+    }
+    stream->references += 1;
+}
+
+/* Hand `wire` to the kernel: at once what it takes, the rest by a request. */
+static void send_wire(struct tn__stream *stream)
+{
+    if (stream->writing_bytes > 0 || tn__send_queue_length(&stream->wire) == 0) {
+        return;
+    }
+    uv_buf_t pieces[WRITE_PIECES_MAX];
+    uint32_t count = peek_wire(stream, pieces);
+    int taken = uv_try_write((uv_stream_t *)&stream->tcp, pieces, count);
     stream->net->writes_count += 1;
     if (taken < 0 && taken != UV_EAGAIN) {
         fail_write(stream, taken);
         return;
     }
     if (taken > 0) {
-        stream->net->bytes_out += (uint64_t)taken;
-        stream->sent_bytes += (uint64_t)taken;
-        buffer_take(stream, &stream->pending, (size_t)taken);
+        note_sent(stream, (size_t)taken);
     }
-    if (stream->pending.length == 0) {
-        return;
+    if (tn__send_queue_length(&stream->wire) > 0) {
+        begin_write(stream);
     }
-    tn_assert(stream->sending.length == 0);
-    struct tn__buffer swap = stream->sending;
-    stream->sending = stream->pending;
-    stream->pending = swap;
-    buffer = uv_buf_init((char *)stream->sending.bytes, (unsigned)stream->sending.length);
-    stream->write.data = stream;
-    int error = uv_write(&stream->write, (uv_stream_t *)&stream->tcp, &buffer, 1, on_written);
-    if (error != 0) {
-        tn__stream_cut(stream, tn__net_error(error), uv_strerror(error));
-        return;
+}
+
+/* TLS: encrypt all of `plain`, to the tail of `wire`. False: the stream is cut. */
+static bool seal_plain(struct tn__stream *stream)
+{
+    struct tn__span piece;
+    while (tn__send_queue_peek(&stream->plain, &piece, 1) == 1) {
+        if (stream->wire.tail.length >= TN_SEND_QUEUE_LONG_BYTES) { /* growing would copy it */
+            tn_maybe(tn__send_queue_close_tail(&stream->wire));
+        }
+        char why[TN_WHY_BYTES_MAX + 1];
+        int error = tn__tls_write(stream->tls, piece.at, piece.count, why, sizeof(why));
+        if (error != 0) {
+            tn__stream_cut(stream, error, why);
+            return false;
+        }
+        tn__send_queue_remove(&stream->plain, piece.count);
     }
-    stream->writing_busy = true;
-    stream->references += 1;
+    return true;
 }
 
 void tn__stream_flush(struct tn__stream *stream)
@@ -262,17 +330,10 @@ void tn__stream_flush(struct tn__stream *stream)
     if (stream->state != STREAM_GREETING && stream->state != STREAM_OPEN) {
         return;
     }
-    if (stream->state == STREAM_OPEN && stream->tls != NULL && stream->kept_plain.length > 0) {
-        char why[TN_WHY_BYTES_MAX + 1];
-        int error = tn__tls_write(stream->tls, stream->kept_plain.bytes, stream->kept_plain.length,
-                                  why, sizeof(why));
-        if (error != 0) {
-            tn__stream_cut(stream, error, why);
-            return;
-        }
-        buffer_take(stream, &stream->kept_plain, stream->kept_plain.length);
+    if (stream->state == STREAM_OPEN && stream->tls != NULL && !seal_plain(stream)) {
+        return;
     }
-    send_pending(stream);
+    send_wire(stream);
 }
 
 bool tn__stream_is_open(const struct tn__stream *stream)
@@ -282,14 +343,20 @@ bool tn__stream_is_open(const struct tn__stream *stream)
 
 size_t tn__stream_unsent(const struct tn__stream *stream)
 {
-    return stream->kept_plain.length + stream->pending.length + stream->sending.length;
+    return tn__send_queue_length(&stream->plain) + tn__send_queue_length(&stream->wire);
 }
 
 uint64_t tn__stream_sent(const struct tn__stream *stream)
 {
     size_t waits = uv_stream_get_write_queue_size((const uv_stream_t *)&stream->tcp);
-    tn_assert(waits <= stream->sending.length);
-    return stream->sent_bytes + (stream->writing_busy ? stream->sending.length - waits : 0);
+    tn_assert(waits <= stream->writing_bytes);
+    return stream->sent_bytes + stream->writing_bytes - waits;
+}
+
+/* The queue to which the owner's bytes are appended. */
+static struct tn__send_queue *owner_queue(struct tn__stream *stream)
+{
+    return stream->tls_context != NULL ? &stream->plain : &stream->wire;
 }
 
 void tn__stream_write(struct tn__stream *stream, const void *bytes, size_t length)
@@ -301,21 +368,17 @@ void tn__stream_write(struct tn__stream *stream, const void *bytes, size_t lengt
         tn__stream_cut(stream, TN_ERROR_BUSY, "the other side does not read its data");
         return;
     }
-    struct tn__buffer *buffer =
-        stream->tls_context != NULL ? &stream->kept_plain : &stream->pending;
-    if (!tn__buffer_add(buffer, bytes, length)) {
+    if (!tn__buffer_add(&owner_queue(stream)->tail, bytes, length)) {
         tn__stream_cut(stream, TN_ERROR_NO_MEMORY, "no memory for what is to be sent");
     }
 }
 
 void tn__stream_give(struct tn__stream *stream, struct tn__buffer *buffer)
 {
-    struct tn__buffer *waits = stream->tls_context != NULL ? &stream->kept_plain : &stream->pending;
     bool fits = tn__stream_unsent(stream) + buffer->length <= stream->output_bytes_max;
-    if (waits->length == 0 && fits && stream->state != STREAM_CLOSING) {
-        struct tn__buffer swap = *waits;
-        *waits = *buffer;
-        *buffer = swap;
+    stream->recent_bytes += buffer->length;
+    if (fits && stream->state != STREAM_CLOSING &&
+        tn__send_queue_adopt(owner_queue(stream), buffer)) {
         return;
     }
     tn__stream_write(stream, buffer->bytes, buffer->length);
@@ -326,7 +389,8 @@ void tn__stream_bound(struct tn__stream *stream, size_t input_bytes_max, size_t 
 {
     stream->input_bytes_max = input_bytes_max;
     stream->output_bytes_max = output_bytes_max;
-    stream->kept_bytes_max = TN_NET_INPUT_BYTES;
+    stream->is_bulk = true;
+    stream->plain.spare_bytes_max = stream->wire.spare_bytes_max = spare_bytes_max(stream);
 }
 
 void tn__stream_bound_kernel(struct tn__stream *stream, uint32_t unsent_bytes_max)
@@ -340,15 +404,28 @@ void tn__stream_bound_kernel(struct tn__stream *stream, uint32_t unsent_bytes_ma
 
 /* ---- Input ----------------------------------------------------------------------------------- */
 
+/* Where the next `length` plain bytes are to be put. The rest of a long frame goes right behind its
+ * beginning, which saves a copy. Other streams are too many to have that much memory each. */
+static uint8_t *input_space(struct tn__stream *stream, uint8_t *shared, size_t length)
+{
+    struct tn__buffer *kept = &stream->kept;
+    bool is_in_place = stream->is_bulk && kept->length > 0 && tn__buffer_reserve(kept, length);
+    return is_in_place ? kept->bytes + kept->length : shared;
+}
+
 /* Give plain bytes to the owner, behind those that it left the last time. */
 static void deliver(struct tn__stream *stream, const uint8_t *bytes, size_t length)
 {
     if (stream->owner == NULL || stream->state != STREAM_OPEN) {
         return;
     }
+    stream->recent_bytes += length;
     bool kept = stream->kept.length > 0;
     if (kept) {
-        if (!tn__buffer_add(&stream->kept, bytes, length)) {
+        if (length <= stream->kept.capacity - stream->kept.length &&
+            bytes == stream->kept.bytes + stream->kept.length) { /* see input_space() */
+            stream->kept.length += length;
+        } else if (!tn__buffer_add(&stream->kept, bytes, length)) {
             tn__stream_cut(stream, TN_ERROR_NO_MEMORY, "no memory for what was received");
             return;
         }
@@ -363,7 +440,7 @@ static void deliver(struct tn__stream *stream, const uint8_t *bytes, size_t leng
     if (length - taken > stream->input_bytes_max) {
         tn__stream_cut(stream, TN_ERROR_TOO_LARGE, "more bytes in one piece than are allowed");
     } else if (kept) {
-        buffer_take(stream, &stream->kept, taken);
+        take_input(stream, taken);
     } else if (taken < length && !tn__buffer_add(&stream->kept, bytes + taken, length - taken)) {
         tn__stream_cut(stream, TN_ERROR_NO_MEMORY, "no memory for what was received");
     }
@@ -403,8 +480,8 @@ static void open_sealed(struct tn__stream *stream)
     }
     /* Bounded: each round takes plain bytes out of the finite ones just fed. */
     while (stream->state == STREAM_OPEN && !stream->paused) {
-        int plain = tn__tls_read(stream->tls, stream->net->plain, sizeof(stream->net->plain), why,
-                                 sizeof(why));
+        uint8_t *space = input_space(stream, stream->net->plain, TN_NET_PLAIN_BYTES);
+        int plain = tn__tls_read(stream->tls, space, TN_NET_PLAIN_BYTES, why, sizeof(why));
         if (plain == 0) {
             break;
         }
@@ -413,7 +490,7 @@ static void open_sealed(struct tn__stream *stream)
                            plain == TN_ERROR_CLOSED ? "the other side closed the connection" : why);
             break;
         }
-        deliver(stream, stream->net->plain, (size_t)plain);
+        deliver(stream, space, (size_t)plain);
     }
 }
 
@@ -428,7 +505,9 @@ static void on_input_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *buf
     struct tn__stream *stream = handle->data;
     bool reads = !stream->paused && tn__turn_budget_is_left(&stream->read_budget);
     size_t room = reads ? stream->read_bytes_max : 0; /* 0: UV_ENOBUFS follows */
-    *buffer = uv_buf_init((char *)stream->net->input, (unsigned)room);
+    uint8_t *shared = stream->net->input;
+    uint8_t *space = stream->tls == NULL ? input_space(stream, shared, room) : shared;
+    *buffer = uv_buf_init((char *)space, (unsigned)room);
 }
 
 static void on_read(uv_stream_t *handle, ssize_t length, const uv_buf_t *buffer)
@@ -532,10 +611,10 @@ struct tn__stream *tn__stream_make(struct tn__net *net, const struct tn__stream_
     stream->read_bytes_max =
         options->read_bytes_max != 0 ? options->read_bytes_max : TN_NET_INPUT_BYTES;
     tn_assert(stream->read_bytes_max <= TN_NET_INPUT_BYTES);
-    stream->kept_bytes_max = TN_NET_KEPT_BYTES;
+    stream->plain.spare_bytes_max = stream->wire.spare_bytes_max = spare_bytes_max(stream);
     stream->tls_context = options->tls;
     if (options->tls != NULL && !dials) {
-        stream->tls = tn__tls_open(options->tls, NULL, &stream->pending);
+        stream->tls = tn__tls_open(options->tls, NULL, &stream->wire.tail);
         if (stream->tls == NULL) {
             free(stream);
             return NULL;
@@ -596,7 +675,7 @@ void tn__stream_connected(struct tn__stream *stream, bool dialled)
     stream->state = STREAM_GREETING;
     if (dialled) {
         char why[TN_WHY_BYTES_MAX + 1] = "";
-        stream->tls = tn__tls_open(stream->tls_context, stream->host, &stream->pending);
+        stream->tls = tn__tls_open(stream->tls_context, stream->host, &stream->wire.tail);
         if (stream->tls == NULL) {
             tn__stream_cut(stream, TN_ERROR_NO_MEMORY, "no memory for a TLS session");
             return;

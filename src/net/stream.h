@@ -10,9 +10,9 @@
  *     callback; the stream is gone after it.
  *  3. After tn__stream_close() no callback runs; the stream is gone for the owner.
  *
- * Output is gathered: tn__stream_write() copies, tn__stream_flush() hands all of it to the kernel
- * in one call, or has TLS seal it first. What the kernel does not take waits, bounded: a peer that
- * does not read is cut off (TN_ERROR_BUSY) before it costs memory.
+ * Output is gathered (send_queue.h): tn__stream_write() copies, tn__stream_flush() hands it to the
+ * kernel in one call, or has TLS seal it first. What the kernel does not take waits, bounded: a
+ * peer that does not read is cut off (TN_ERROR_BUSY) before it costs memory.
  *
  * Input comes in one buffer a loop, shared by all its streams; only bytes that the owner leaves
  * (the beginning of a frame) are kept, bounded, with the stream. An owner that cannot keep up
@@ -41,9 +41,10 @@
 #define TN_NET_INPUT_BYTES 262144
 #define TN_NET_PLAIN_BYTES 65536
 
-/* An emptied buffer with more than this gives its memory back; where long frames follow each other
- * (tn__stream_bound()) it keeps as much as one read takes. */
+/* An emptied buffer with more than this gives its memory back. Where long frames follow each other
+ * (tn__stream_bound()), the limit is what one log has under way to a peer: see tn__stream_trim(). */
 #define TN_NET_KEPT_BYTES 65536
+#define TN_NET_BULK_KEPT_BYTES (8U << 20)
 
 /* A connection on which nothing was heard for PROBE_S is probed; one on which nothing is
  * acknowledged for SILENT_MS_MAX has failed. */
@@ -136,12 +137,16 @@ bool tn__stream_is_resolving(const struct tn__stream *stream);
 /* Append bytes to what is to be sent. Before the stream is open they are kept. */
 void tn__stream_write(struct tn__stream *stream, const void *bytes, size_t length);
 
-/* Append a whole buffer: its memory goes to the stream, and the stream's own, empty, to the caller,
- * when nothing else waits; else it is copied. Either way `buffer` is empty after it. */
+/* Append a whole buffer from malloc(). The stream takes its memory, and may leave other memory in
+ * its place. Only a short buffer that follows short ones is copied. `buffer` is empty after it. */
 void tn__stream_give(struct tn__stream *stream, struct tn__buffer *buffer);
 
 /* From now on so much may wait (struct tn__stream_options): what comes and goes is long. */
 void tn__stream_bound(struct tn__stream *stream, size_t input_bytes_max, size_t output_bytes_max);
+
+/* Call this periodically. A stream that was nearly idle since the last call frees the memory that
+ * it has kept for long frames. */
+void tn__stream_trim(struct tn__stream *stream);
 
 /* The kernel takes no further bytes while so many wait there that it has not sent. Bytes that are
  * on their way do not count, so a long link stays full. No effect on a Unix socket. */

@@ -3,6 +3,7 @@
 #define TN_NET_STREAM_INTERNAL_H
 
 #include "base/turn_budget.h"
+#include "net/send_queue.h"
 #include "net/stream.h"
 
 enum stream_state {
@@ -23,7 +24,7 @@ struct tn__stream {
     enum stream_state state;
     uint32_t references; /* the handle, and each request or timer in flight */
     int error;
-    bool writing_busy;
+    bool is_bulk; /* since tn__stream_bound() */
     bool lingering;
     bool awaits_end;   /* lingering: until the other side closes, too */
     bool paused;       /* the owner wants no bytes */
@@ -31,12 +32,12 @@ struct tn__stream {
     size_t input_bytes_max;
     size_t output_bytes_max;
     size_t read_bytes_max;
-    uint64_t sent_bytes;          /* taken by the kernel, without the request in flight */
-    size_t kept_bytes_max;        /* of an emptied buffer's memory */
-    struct tn__buffer kept;       /* received, not taken by the owner yet */
-    struct tn__buffer kept_plain; /* TLS: to be sealed at the next flush */
-    struct tn__buffer pending;    /* for the wire, not given to the kernel yet */
-    struct tn__buffer sending;    /* for the wire, in the request in flight */
+    uint64_t sent_bytes;         /* taken by the kernel, without the request in flight */
+    size_t writing_bytes;        /* of the request in flight; 0: there is none */
+    size_t recent_bytes;         /* given or received since the last tn__stream_trim() */
+    struct tn__buffer kept;      /* received, not taken by the owner yet */
+    struct tn__send_queue plain; /* TLS: to be sealed at the next flush */
+    struct tn__send_queue wire;  /* for the kernel; the request in flight has its first bytes */
     struct tn__turn_budget read_budget;
     uv_write_t write;
     uv_timer_t linger;

@@ -16,7 +16,8 @@
 #include <tenure/error.h>
 
 #include "net/listener.h"
-#include "net/stream.h"
+#include "net/stream_internal.h"
+#include "os/clock.h"
 
 struct side {
     struct tn__stream *stream;
@@ -28,6 +29,7 @@ struct side {
     uint32_t closed;
     int error;
     char why[128];
+    size_t unit; /* it takes only multiples of this, as of frames; 0: any number */
     bool close_when_open;
     bool never_take;
     bool pause_at_bytes; /* the first time, and take none */
@@ -68,6 +70,7 @@ static size_t on_bytes(void *owner, const uint8_t *bytes, size_t length)
     }
     size_t taken =
         side->took_at_most != 0 && length > side->took_at_most ? side->took_at_most : length;
+    taken -= side->unit != 0 ? taken % side->unit : 0;
     if (side->got_bytes + taken >= side->room) { /* doubled: a sanitizer copies at each realloc() */
         side->room = 2 * (side->got_bytes + taken + 1);
         side->got = realloc(side->got, side->room);
@@ -142,9 +145,25 @@ static int end(void **state)
     uv_run(&world.loop, UV_RUN_DEFAULT);
     assert_int_equal(world.net->streams_count, 0);
     assert_int_equal(uv_loop_close(&world.loop), 0);
+    tn__tls_context_close(world.options.tls);
     free(world.net);
     free(world.accepted.got);
     free(world.dialled.got);
+    return 0;
+}
+
+/* Both sides have a certificate that is derived from one cluster key. */
+static int begin_with_tls(void **state)
+{
+    static const struct tn__derived_keys keys = {.secrets = {{1}}, .count = 1};
+    const struct tn__tls_files files = {.derived = {.stage = TN_DERIVED_TLS_REQUIRE,
+                                                    .keys = &keys,
+                                                    .name = "a",
+                                                    .hosts = "127.0.0.1",
+                                                    .now_s = (int64_t)tn__clock_calendar()}};
+    char why[256];
+    begin(state);
+    assert_int_equal(tn__tls_context_open(&world.options.tls, &files, why, sizeof(why)), 0);
     return 0;
 }
 
@@ -354,6 +373,119 @@ static void last_bytes_are_read_although_a_write_finds_the_close_first(void **st
     assert_int_equal(world.accepted.closed, 1);
 }
 
+/* ---- Long frames ----------------------------------------------------------------------------- */
+
+enum { BULK_BYTES = 24 << 20, BULK_BYTES_MAX = 25 << 20, BULK_UNIT = 3 << 18 };
+
+static uint8_t byte_at(size_t position)
+{
+    return (uint8_t)(position * 2654435761U >> 13);
+}
+
+/* The accepting side does not read yet. */
+static void open_bulk(void)
+{
+    dial(world.address);
+    run_until_open();
+    tn__stream_bound(world.dialled.stream, BULK_UNIT, BULK_BYTES_MAX);
+    tn__stream_bound(world.accepted.stream, BULK_UNIT, BULK_BYTES_MAX);
+    tn__stream_bound_kernel(world.dialled.stream, 65536);
+    tn__stream_pause(world.accepted.stream);
+    world.accepted.unit = BULK_UNIT;
+}
+
+/* Give the next bytes as one frame. A long one must stay in its memory, whatever waits before it. */
+static void give(size_t *position, size_t length)
+{
+    struct tn__buffer frame = {0};
+    assert_true(tn__buffer_reserve(&frame, length));
+    while (frame.length < length) {
+        frame.bytes[frame.length++] = byte_at((*position)++);
+    }
+    const uint8_t *built = frame.bytes;
+    tn__stream_give(world.dialled.stream, &frame);
+    assert_int_equal(frame.length, 0);
+    if (length >= TN_SEND_QUEUE_LONG_BYTES && tn__stream_is_open(world.dialled.stream)) {
+        assert_ptr_not_equal(frame.bytes, built);
+    }
+    free(frame.bytes);
+}
+
+/* Several flushes find a write in flight, and the last one more chunks than one write takes. */
+static void give_mixed_frames(void)
+{
+    static const size_t lengths[] = {10, 100000, 1 << 20, 3, 500, 40000, 32767, 32767, 32768};
+    size_t position = 0;
+    for (uint32_t i = 0; position < BULK_BYTES; i++) {
+        size_t length = lengths[i % (sizeof(lengths) / sizeof(lengths[0]))];
+        give(&position, length < BULK_BYTES - position ? length : BULK_BYTES - position);
+        if (i % 5 == 0 && position < BULK_BYTES) {
+            const uint8_t byte = byte_at(position++);
+            tn__stream_write(world.dialled.stream, &byte, 1);
+        }
+        if (i % 7 == 0 && position < BULK_BYTES / 2) {
+            tn__stream_flush(world.dialled.stream);
+            uv_run(&world.loop, UV_RUN_NOWAIT);
+        }
+    }
+    tn__stream_flush(world.dialled.stream);
+}
+
+static void short_and_long_frames_wait_for_a_slow_reader_and_keep_their_order(void **state)
+{
+    (void)state;
+    open_bulk();
+    give_mixed_frames();
+    assert_true(tn__stream_unsent(world.dialled.stream) > 0);
+    assert_int_equal(world.accepted.got_bytes, 0);
+    tn__stream_resume(world.accepted.stream);
+    while (world.dialled.drained == 0 || world.accepted.got_bytes < BULK_BYTES) {
+        assert_int_equal(world.dialled.closed + world.accepted.closed, 0);
+        uv_run(&world.loop, UV_RUN_ONCE);
+    }
+    size_t wrong = 0;
+    for (size_t i = 0; i < BULK_BYTES; i++) {
+        wrong += world.accepted.got[i] != byte_at(i);
+    }
+    assert_int_equal(wrong, 0);
+    struct tn__stream *sender = world.dialled.stream;
+    struct tn__stream *receiver = world.accepted.stream;
+    for (uint32_t i = 0; i < 2; i++) { /* the first call follows traffic, the second one none */
+        assert_true(sender->wire.spares_capacity > TN_NET_INPUT_BYTES);
+        assert_true(receiver->kept.capacity > TN_NET_INPUT_BYTES);
+        tn__stream_trim(sender);
+        tn__stream_trim(receiver);
+    }
+    assert_true(sender->wire.spares_capacity <= TN_NET_INPUT_BYTES);
+    assert_true(sender->plain.spares_capacity <= TN_NET_INPUT_BYTES);
+    assert_int_equal(receiver->kept.capacity, 0);
+    tn__stream_close(sender);
+    tn__stream_close(receiver);
+}
+
+static void long_frames_count_against_the_bound_of_the_output(void **state)
+{
+    (void)state;
+    open_bulk();
+    size_t position = 0;
+    size_t unsent = 0;
+    while (tn__stream_is_open(world.dialled.stream)) {
+        assert_true(position < 4U * BULK_BYTES);
+        tn__stream_flush(world.dialled.stream);
+        unsent = tn__stream_unsent(world.dialled.stream);
+        give(&position, 1 << 20);
+    }
+    assert_in_range(unsent, BULK_BYTES_MAX - (1 << 20) + 1, BULK_BYTES_MAX + 4096); /* TLS adds */
+    tn__stream_close(world.accepted.stream);
+    uv_run(&world.loop, UV_RUN_DEFAULT);
+    assert_int_equal(world.dialled.closed, 1);
+    assert_int_equal(world.dialled.error, TN_ERROR_BUSY);
+}
+
+#define PLAIN_AND_TLS(function)                                                                    \
+    cmocka_unit_test_setup_teardown(function, begin, end),                                         \
+        ((struct CMUnitTest){#function "_with_tls", function, begin_with_tls, end, NULL})
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -371,6 +503,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(last_bytes_are_read_although_a_write_finds_the_close_first,
                                         begin, end),
         cmocka_unit_test_setup_teardown(an_owner_may_close_inside_its_callbacks, begin, end),
+        PLAIN_AND_TLS(short_and_long_frames_wait_for_a_slow_reader_and_keep_their_order),
+        PLAIN_AND_TLS(long_frames_count_against_the_bound_of_the_output),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
