@@ -1,4 +1,4 @@
-/* The bytes that wait to be sent on a stream, in their order. Long pieces are never copied or moved.
+/* The bytes that wait to be sent on a stream, in their order. Long pieces are not copied.
  *
  *   first chunk -> ... -> last chunk -> tail          spare chunks
  *
@@ -12,8 +12,9 @@
  * the tail if there is no chunk; it is 0 in an empty queue.
  * inv. 2: the bytes of a chunk stay at their address until they are removed.
  * inv. 3: the spares together, and an empty tail, each have at most `spare_bytes_max` of memory.
- * inv. 4: a new chunk is cut to its length if the chunks would otherwise have more memory than twice
- * their lengths plus `spare_bytes_max`. So the owner's bound on the bytes also bounds the memory. */
+ * inv. 4: a new chunk is cut to its length if the chunks would otherwise have more memory than
+ * twice their lengths plus `spare_bytes_max`. So the owner's bound on the bytes bounds the memory,
+ * too. */
 #ifndef TN_NET_SEND_QUEUE_H
 #define TN_NET_SEND_QUEUE_H
 

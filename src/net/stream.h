@@ -42,7 +42,8 @@
 #define TN_NET_PLAIN_BYTES 65536
 
 /* An emptied buffer with more than this gives its memory back. Where long frames follow each other
- * (tn__stream_bound()), the limit is what one log has under way to a peer: see tn__stream_trim(). */
+ * (tn__stream_bound()), the limit is what one log has under way to a peer, until
+ * tn__stream_trim() finds the stream idle. */
 #define TN_NET_KEPT_BYTES 65536
 #define TN_NET_BULK_KEPT_BYTES (8U << 20)
 

@@ -7,13 +7,13 @@
  *
  * inv. 1: the signal is the last access of the signalling thread to that struct. The waiter may
  * return before tn__completion_signal() does.
- * inv. 2: only the signal ends the wait. A timeout or a stop of the node is a result like any other,
- * which the signalling thread delivers.
+ * inv. 2: only the signal ends the wait. A timeout or a stop of the node is a result like any
+ * other, which the signalling thread delivers.
  *
- * It is a semaphore, because a condition variable locks its mutex again on wake-up: the woken thread
- * would go back to sleep until the waker has unlocked it. POSIX lets a semaphore be destroyed once
- * no thread is blocked on it. So the sem_post() of glibc and of musl read nothing after they have
- * raised the count. */
+ * It is a semaphore, because a condition variable locks its mutex again on wake-up: the woken
+ * thread would go back to sleep until the waker has unlocked it. POSIX lets a semaphore be
+ * destroyed once no thread is blocked on it. So the sem_post() of glibc and of musl read nothing
+ * after they have raised the count. */
 #ifndef TN_OS_COMPLETION_H
 #define TN_OS_COMPLETION_H
 

@@ -394,7 +394,7 @@ static void open_bulk(void)
     world.accepted.unit = BULK_UNIT;
 }
 
-/* Give the next bytes as one frame. A long one must stay in its memory, whatever waits before it. */
+/* Give the next bytes as one frame. A long one must not be copied, whatever waits before it. */
 static void give(size_t *position, size_t length)
 {
     struct tn__buffer frame = {0};
