@@ -123,6 +123,10 @@ static bool propose(void *context, const void *bytes, uint32_t count, struct loa
 /* The parent's order, on this thread. */
 static void carry_out(struct member *member, struct log_page *page)
 {
+    if (page->order.run != NULL) {
+        page->order.run(&page->order, member->groups, &page->result);
+        return;
+    }
     struct load *load = calloc(1, sizeof(*load));
     if (load == NULL) {
         _exit(1);

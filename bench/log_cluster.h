@@ -8,6 +8,8 @@
 
 #include <stdbool.h>
 
+#include <tenure/group.h>
+
 #include "cluster.h"
 #include "load.h"
 
@@ -26,6 +28,9 @@ struct log_order {
     uint32_t quiet;    /* the benchmark's other threads sleep meanwhile, as those of the floor do */
     enum log_values values;
     double seconds;
+    /* Runs in the leader's process in place of load.h, if it is not NULL. */
+    void (*run)(const struct log_order *order, struct tn_group *const *groups,
+                struct load_result *result);
 };
 
 struct log_page {
