@@ -440,6 +440,27 @@ static void K1_one_is_due_when_the_state_has_shrunk(void **unused)
     assert_int_equal(tn__checkpoints_first_kept(&checkpoints), 2000 + 1 - 160);
 }
 
+/* The WAL keeps as many files for reuse as the log that is ahead will fill. Without them it has to
+ * fill each new segment with zeros. */
+static void W2_files_are_kept_for_reuse_unless_the_state_has_shrunk(void **unused)
+{
+    (void)unused;
+    assert_int_equal(tn__checkpoints_log_ahead(&checkpoints), 0);
+    assert_true(is_wanted(100, 65 * MIB, 1));
+    assert_int_equal(try_at(100, 65 * MIB, 1), 0);
+    assert_int_equal(tn__checkpoints_log_ahead(&checkpoints), (32 + 64) * MIB);
+
+    assert_false(tn__checkpoints_sized(&checkpoints, 40 * MIB));
+    assert_true(tn__checkpoints_sized(&checkpoints, MIB));
+    assert_true(is_wanted(200, 105 * MIB, 1));
+    assert_int_equal(try_at(200, 105 * MIB, 1), 0);
+    assert_int_equal(tn__checkpoints_log_ahead(&checkpoints), 0);
+
+    assert_true(is_wanted(300, 170 * MIB, 1));
+    assert_int_equal(try_at(300, 170 * MIB, 1), 0);
+    assert_int_equal(tn__checkpoints_log_ahead(&checkpoints), (32 + 64) * MIB);
+}
+
 static void K3_what_a_program_holds_is_kept(void **unused)
 {
     (void)unused;
@@ -610,6 +631,7 @@ int main(void)
         TEST(K1_a_tail_of_long_values_is_short),
         TEST(K1_frequent_checkpoints_keep_32_mib_of_log),
         TEST(K1_one_is_due_when_the_state_has_shrunk),
+        TEST(W2_files_are_kept_for_reuse_unless_the_state_has_shrunk),
         TEST(K3_what_a_program_holds_is_kept),
         TEST(K1_none_is_made_while_a_machine_is_ahead),
         TEST(K1_one_of_an_earlier_process_lets_nothing_go),
