@@ -332,6 +332,32 @@ def _group_number(number: int) -> int:
     return number
 
 
+_NO_BOUND = (1 << 64) - 1
+
+
+def _count_bound(option: str, value: float | None) -> int:
+    """For the library, where 0 is its own default."""
+    if value is None:
+        return 0
+    if value == math.inf:
+        return _NO_BOUND
+    if isinstance(value, bool) or not isinstance(value, int) or not 0 < value <= _NO_BOUND:
+        raise ValueError(f"{option}={value!r}: give an int from 1 to 2**64 - 1, math.inf for no "
+                         "bound, or None for the default")
+    return value
+
+
+def _time_bound(option: str, value: float | None) -> int:
+    """The same for seconds, in nanoseconds."""
+    if value is None:
+        return 0
+    seconds = _seconds(value, option)
+    if not seconds > 0:
+        raise ValueError(f"{option}={value!r}: give seconds above 0, math.inf for no bound, or "
+                         "None for the default")
+    return _NO_BOUND if seconds == math.inf else _nanoseconds(seconds)
+
+
 def _as_bytes(value: Any, what: str) -> bytes:
     try:
         return value if isinstance(value, bytes) else bytes(memoryview(value))
@@ -709,7 +735,8 @@ class Node:
         return self.lock(name, wait=wait, table="leader")
 
     def group(self, machine, number=0, *, members=None, on_members=None, on_comparison=None,
-              on_leadership=None):
+              on_leadership=None, checkpoint_log_bytes: float | None = None,
+              checkpoint_replay: float | None = None, log_keep_slots: float | None = None):
         """Open a replicated log with a state machine: see Group. If the group is new, it is founded
         on the `members` of these names, and else on all. A thread calls on_members(GroupMembers)
         when they are known, and after each change. It calls on_comparison(Comparison) when
@@ -717,8 +744,16 @@ class Node:
 
         The same thread calls on_leadership(Leadership) when Group.leads() has changed. Gains and
         losses alternate, and closing waits for the last loss. A call can come late, so it is no
-        fence: see `on_leadership` in tenure/group.h."""
-        return Group(self, machine, number, members, on_members, on_comparison, on_leadership)
+        fence: see `on_leadership` in tenure/group.h.
+
+        The group executes nothing during the machine's save(). A checkpoint is due when the log
+        since the last one takes `checkpoint_log_bytes` on the disk (64 MiB) and as much as that
+        checkpoint, or has taken `checkpoint_replay` seconds to execute (10). Up to `log_keep_slots`
+        values before a checkpoint are kept for members that lag (4,096). For each of the three,
+        None is the default, and math.inf is no bound. tenure/group.h has the details."""
+        return Group(self, machine, number, members, on_members, on_comparison, on_leadership,
+                     checkpoint_log_bytes=checkpoint_log_bytes, checkpoint_replay=checkpoint_replay,
+                     log_keep_slots=log_keep_slots)
 
     def _call(self, function: Callable[..., int], *arguments: Any) -> int:
         """Call a function of the library that waits, with the node as its first argument."""
@@ -1478,8 +1513,13 @@ class Group:
     """
 
     def __init__(self, node, machine, number, members=None, on_members=None, on_comparison=None,
-                 on_leadership=None):
+                 on_leadership=None, *, checkpoint_log_bytes: float | None = None,
+                 checkpoint_replay: float | None = None, log_keep_slots: float | None = None):
         node._handle.expect_open()
+        self._bounds = {
+            "checkpoint_log_bytes": _count_bound("checkpoint_log_bytes", checkpoint_log_bytes),
+            "checkpoint_replay_ns": _time_bound("checkpoint_replay", checkpoint_replay),
+            "log_keep_slots": _count_bound("log_keep_slots", log_keep_slots)}
         _refuse_deferred("on_members", on_members)
         _refuse_deferred("on_comparison", on_comparison)
         _refuse_deferred("on_leadership", on_leadership)
@@ -1687,7 +1727,7 @@ class Group:
 
     def _open(self) -> None:
         options = _GroupOptions(id=self._number, machines=ctypes.pointer(self._callbacks),
-                                machines_count=1, members=self._founders)
+                                machines_count=1, members=self._founders, **self._bounds)
         post = ctypes.cast(_library().tn_group_members_post, _pointer)  # it reads only `data`
         options.on_members = None if self._on_members is None else post
         options.on_comparison = None if self._on_comparison is None else post

@@ -108,7 +108,9 @@ class Node:
               members: Sequence[str] | None = ...,
               on_members: Callable[[GroupMembers], object] | None = ...,
               on_comparison: Callable[[Comparison], object] | None = ...,
-              on_leadership: Callable[[Leadership], object] | None = ...) -> Group: ...
+              on_leadership: Callable[[Leadership], object] | None = ...,
+              checkpoint_log_bytes: float | None = ..., checkpoint_replay: float | None = ...,
+              log_keep_slots: float | None = ...) -> Group: ...
 
 class NodeLock(Holding):
     def __init__(self, node: Node, name: str, wait: float | None, table: str) -> None: ...
@@ -120,7 +122,9 @@ class Group:
                  members: Sequence[str] | None = ...,
                  on_members: Callable[[GroupMembers], object] | None = ...,
                  on_comparison: Callable[[Comparison], object] | None = ...,
-                 on_leadership: Callable[[Leadership], object] | None = ...) -> None: ...
+                 on_leadership: Callable[[Leadership], object] | None = ..., *,
+                 checkpoint_log_bytes: float | None = ..., checkpoint_replay: float | None = ...,
+                 log_keep_slots: float | None = ...) -> None: ...
     def propose(self, value: ReadableBuffer, timeout: float | None = ..., *,
                 client: int | None = ..., sequence: int | None = ...,
                 leader_version: int | None = ..., skip_preparation: bool = ...) -> bytes: ...
