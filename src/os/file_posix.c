@@ -194,6 +194,11 @@ static int posix_open(void *context, tn__file directory, const char *name, uint3
     if ((mode & TN_FILE_IN_PLACE) != 0) {
         overwrite_in_place(fd);
     }
+    if ((mode & TN_FILE_EVICT) != 0) {
+        /* It fails only for a bad descriptor or a pipe, or where a sandbox forbids the call. The
+         * file can be used all the same. */
+        (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    }
     *file = fd;
     return TN_OK;
 }

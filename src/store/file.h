@@ -41,6 +41,9 @@ enum tn__file_mode {
     /* With EXCLUSIVE: the file will be overwritten, which must work on a full disk. This turns off
      * copy-on-write for the file, where the file system allows that. */
     TN_FILE_IN_PLACE = 32,
+    /* Opening evicts the file from the page cache, so that the next reads go to the disk. Pages
+     * that are not written back yet stay, and so do those that a process has mapped. */
+    TN_FILE_EVICT = 64,
 };
 
 /* Called for each name of a directory but "." and ".."; false ends the walk. */

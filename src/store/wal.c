@@ -36,7 +36,7 @@ static int take_memory(struct tn__wal *wal)
         wal->zeros = memory->allocate(memory->context, NULL, (size_t)window, true);
         wal->options.zeros = wal->zeros != NULL ? memset(wal->zeros, 0, (size_t)window) : NULL;
     }
-    wal->readers = tn__wal_readers_new(memory, window);
+    wal->readers = tn__wal_readers_new(memory);
     int error = tn__wal_batch_new(wal, &wal->own);
     error = error == TN_OK ? tn__wal_batch_new(wal, &wal->moved) : error;
     if (wal->block == NULL || wal->options.zeros == NULL || wal->readers == NULL ||

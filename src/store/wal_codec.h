@@ -22,9 +22,9 @@
 #define TN_WAL_BLOCK_BYTES_MAX 4096U
 
 /* Entries of one record, and bytes of values in it: a reader of one slot reads them all. One value
- * may be larger. */
+ * may be larger. Only the writer obeys the limit on bytes, so a log may have longer records. */
 #define TN_WAL_RECORD_ENTRIES_MAX TN_LOG_RUN_MAX
-#define TN_WAL_RECORD_VALUES_BYTES (1U << 20)
+#define TN_WAL_RECORD_VALUES_BYTES (32U << 10)
 
 /* Where something stands. */
 struct tn__wal_place {

@@ -174,8 +174,7 @@ int tn__wal_recover(struct tn__wal *wal, const struct tn__wal_visitor *visitor,
 /* ---- wal_read.c ---- */
 
 /* NULL: no memory. */
-struct tn__wal_readers *tn__wal_readers_new(const struct tn__wal_memory *memory,
-                                            uint64_t window_bytes);
+struct tn__wal_readers *tn__wal_readers_new(const struct tn__wal_memory *memory);
 void tn__wal_readers_free(struct tn__wal_readers *readers, const struct tn__files *files);
 /* Segments below are gone: let go of their files. */
 void tn__wal_readers_forget(struct tn__wal_readers *readers, const struct tn__files *files,

@@ -1,10 +1,17 @@
 /* Single records, read by any thread beside the writer.
  *
- * A few readers are kept, each with an open segment and a piece of it, so that a peer that catches
- * up costs a large read now and then and not one a record. A thread takes one without waiting, by
- * an atomic flag; if all are taken, or the wanted segment is open nowhere, any free one is turned
- * to it; if none is free, a new one lives for this read. A piece may be older than what was written
- * since, so a record that does not check is read once more from the file itself. */
+ * A read takes exactly the bytes of its record, through the page cache. The records of all groups
+ * alternate in a segment, so the bytes after a record are mostly of no use to the same reader. The
+ * kernel keeps them for the other groups, and reads ahead where the reads are dense.
+ *
+ * Direct writes bypass the cache. The kernel evicts the pages that they overwrite, but open(2) does
+ * not promise that. A stale page can't pass for a record: the checksum covers segment and offset,
+ * and each such place is written once. So a record that fails its check is read once more, directly
+ * if the writes are direct. Only then it counts as damaged.
+ *
+ * A few readers are kept, each with an open segment. A thread takes one without waiting, by an
+ * atomic flag. If the wanted segment is open nowhere, any free reader is turned to it. If none is
+ * free, a new one lives for this read. */
 #include "store/wal_internal.h"
 
 #include <string.h>
@@ -20,26 +27,21 @@ struct reader {
     uint32_t used_at; /* a turn of `turns`: the one used longest ago is turned over */
     tn__file file;
     uint64_t segment; /* 0: none */
-    uint64_t offset;
-    uint64_t have;
-    uint8_t *bytes; /* aligned; NULL until first used */
 };
 
 struct tn__wal_readers {
     struct tn__wal_memory memory;
-    uint64_t window_bytes;
     uint64_t first; /* atomic: segments below are gone */
     uint32_t turns; /* atomic */
     struct reader items[READERS_COUNT];
 };
 
-struct tn__wal_readers *tn__wal_readers_new(const struct tn__wal_memory *memory,
-                                            uint64_t window_bytes)
+struct tn__wal_readers *tn__wal_readers_new(const struct tn__wal_memory *memory)
 {
     struct tn__wal_readers *readers =
         memory->allocate(memory->context, NULL, sizeof(*readers), false);
     if (readers != NULL) {
-        *readers = (struct tn__wal_readers){.memory = *memory, .window_bytes = window_bytes};
+        *readers = (struct tn__wal_readers){.memory = *memory};
         for (uint32_t i = 0; i < READERS_COUNT; i++) {
             readers->items[i].file = TN_FILE_NONE;
         }
@@ -54,7 +56,6 @@ static void reader_close(struct reader *reader, const struct tn__files *files)
     }
     reader->file = TN_FILE_NONE;
     reader->segment = 0;
-    reader->have = 0;
 }
 
 void tn__wal_readers_free(struct tn__wal_readers *readers, const struct tn__files *files)
@@ -65,7 +66,6 @@ void tn__wal_readers_free(struct tn__wal_readers *readers, const struct tn__file
     struct tn__wal_memory memory = readers->memory;
     for (uint32_t i = 0; i < READERS_COUNT; i++) {
         reader_close(&readers->items[i], files);
-        tn__wal_memory_free(&memory, readers->items[i].bytes, true);
     }
     tn__wal_memory_free(&memory, readers, false);
 }
@@ -135,25 +135,21 @@ static struct reader *readers_take(struct tn__wal_readers *readers, uint64_t seg
     return chosen;
 }
 
-static int reader_turn(const struct tn__wal *wal, struct reader *reader, uint64_t segment)
+static int open_segment(const struct tn__wal *wal, uint64_t segment, uint32_t mode, tn__file *file)
 {
     const struct tn__files *files = &wal->options.files;
+    char name[TN_WAL_NAME_BYTES];
+    tn__wal_name(name, segment, false);
+    return files->operations->open(files->context, wal->options.directory, name, mode, file);
+}
+
+static int reader_turn(const struct tn__wal *wal, struct reader *reader, uint64_t segment)
+{
     if (reader->segment == segment) {
         return TN_OK;
     }
-    reader_close(reader, files);
-    if (reader->bytes == NULL) {
-        reader->bytes = wal->memory.allocate(wal->memory.context, NULL,
-                                             (size_t)wal->readers->window_bytes, true);
-        if (reader->bytes == NULL) {
-            return TN_ERROR_NO_MEMORY;
-        }
-    }
-    char name[TN_WAL_NAME_BYTES];
-    tn__wal_name(name, segment, false);
-    uint32_t mode = TN_FILE_READ | (wal->options.direct ? TN_FILE_DIRECT : 0);
-    int error =
-        files->operations->open(files->context, wal->options.directory, name, mode, &reader->file);
+    reader_close(reader, &wal->options.files);
+    int error = open_segment(wal, segment, TN_FILE_READ, &reader->file);
     if (error != TN_OK) {
         reader->file = TN_FILE_NONE;
         return error;
@@ -162,85 +158,79 @@ static int reader_turn(const struct tn__wal *wal, struct reader *reader, uint64_
     return TN_OK;
 }
 
-/* Bring the piece that begins with the block of `offset`. */
-static int reader_fill(const struct tn__wal *wal, struct reader *reader, uint64_t offset)
+static int read_cached(const struct tn__wal *wal, const struct tn__wal_position *position,
+                       uint8_t *buffer)
 {
     const struct tn__files *files = &wal->options.files;
-    reader->offset = offset / TN_WAL_BLOCK_BYTES_MAX * TN_WAL_BLOCK_BYTES_MAX;
-    reader->have = 0;
-    while (reader->have < wal->readers->window_bytes) {
-        size_t done = 0;
-        int error =
-            files->operations->read(files->context, reader->file, reader->offset + reader->have,
-                                    reader->bytes + reader->have,
-                                    (size_t)(wal->readers->window_bytes - reader->have), &done);
-        if (error != TN_OK) {
-            return error;
-        }
-        reader->have += done;
-        if (done == 0 || (wal->options.direct && done % TN_WAL_HEAD_BYTES != 0)) {
-            break; /* the file ends here */
-        }
-    }
-    return TN_OK;
-}
-
-static int reader_copy(const struct tn__wal *wal, struct reader *reader,
-                       const struct tn__wal_position *position, uint8_t *buffer)
-{
-    uint64_t copied = 0;
-    while (copied < position->bytes) {
-        uint64_t at = position->offset + copied;
-        if (at < reader->offset || at - reader->offset >= reader->have) {
-            int error = reader_fill(wal, reader, at);
-            if (error != TN_OK) {
-                return error;
-            }
-            if (at - reader->offset >= reader->have) {
-                return TN_ERROR_DAMAGED; /* the file is shorter than it was */
-            }
-        }
-        uint64_t length = reader->offset + reader->have - at;
-        length = length < position->bytes - copied ? length : position->bytes - copied;
-        memcpy(buffer + copied, reader->bytes + (at - reader->offset), length);
-        copied += length;
-    }
-    return TN_OK;
-}
-
-/* Copy the record and check it; once more from the file if the piece was too old. */
-static int reader_read(const struct tn__wal *wal, struct reader *reader,
-                       const struct tn__wal_position *position, uint8_t *buffer,
-                       struct tn__wal_record *record)
-{
+    struct reader single = {.file = TN_FILE_NONE};
+    struct reader *kept = readers_take(wal->readers, position->segment);
+    struct reader *reader = kept != NULL ? kept : &single;
     int error = reader_turn(wal, reader, position->segment);
-    for (uint32_t attempt = 0; attempt < 2 && error == TN_OK; attempt++) {
-        error = reader_copy(wal, reader, position, buffer);
-        uint32_t crc;
-        struct tn__wal_place place = {position->segment, position->offset};
-        if (error == TN_OK &&
-            tn__wal_record_check(buffer, position->bytes, wal->seed, place, record, &crc) &&
-            record->bytes == position->bytes) {
-            return TN_OK;
-        }
-        reader->have = 0;
-        error = error == TN_ERROR_DAMAGED ? TN_OK : error;
+    if (error == TN_OK) {
+        error = tn__file_read_all(files, reader->file, position->offset, buffer, position->bytes);
     }
-    return error == TN_OK ? TN_ERROR_DAMAGED : error;
+    if (kept != NULL) {
+        reader_give(wal->readers, kept, files);
+    } else {
+        reader_close(&single, files);
+    }
+    return error;
+}
+
+/* Read whole blocks, up to the record's end. An earlier run may have had smaller blocks, so its
+ * file may end within the last one. */
+static int read_direct(const struct tn__wal *wal, const struct tn__wal_position *position,
+                       uint8_t *buffer)
+{
+    const struct tn__files *files = &wal->options.files;
+    uint64_t block = wal->options.block_bytes;
+    uint64_t lead = position->offset % block;
+    uint64_t needed = lead + position->bytes;
+    uint64_t length = (needed + block - 1) / block * block;
+    uint8_t *blocks = wal->memory.allocate(wal->memory.context, NULL, (size_t)length, true);
+    if (blocks == NULL) {
+        return TN_ERROR_NO_MEMORY;
+    }
+    tn__file file;
+    int error = open_segment(wal, position->segment, TN_FILE_READ | TN_FILE_DIRECT, &file);
+    if (error == TN_OK) {
+        for (uint64_t have = 0; have < needed && error == TN_OK;) {
+            size_t done = 0;
+            error = files->operations->read(files->context, file, position->offset - lead + have,
+                                            blocks + have, (size_t)(length - have), &done);
+            have += done;
+            bool has_ended = done == 0 || done % TN_WAL_HEAD_BYTES != 0;
+            error = error == TN_OK && has_ended && have < needed ? TN_ERROR_DAMAGED : error;
+        }
+        files->operations->close(files->context, file);
+    }
+    if (error == TN_OK) {
+        memcpy(buffer, blocks + lead, position->bytes);
+    }
+    tn__wal_memory_free(&wal->memory, blocks, true);
+    return error;
+}
+
+static int read_and_check(const struct tn__wal *wal, const struct tn__wal_position *position,
+                          bool is_direct, uint8_t *buffer, struct tn__wal_record *record)
+{
+    int error = is_direct ? read_direct(wal, position, buffer) : read_cached(wal, position, buffer);
+    if (error != TN_OK) {
+        return error;
+    }
+    uint32_t crc;
+    const struct tn__wal_place place = {position->segment, position->offset};
+    bool is_whole = tn__wal_record_check(buffer, position->bytes, wal->seed, place, record, &crc) &&
+                    record->bytes == position->bytes;
+    return is_whole ? TN_OK : TN_ERROR_DAMAGED;
 }
 
 int tn__wal_read_record(const struct tn__wal *wal, const struct tn__wal_position *position,
                         uint8_t *buffer, struct tn__wal_record *record)
 {
-    const struct tn__files *files = &wal->options.files;
-    struct reader single = {.file = TN_FILE_NONE};
-    struct reader *reader = readers_take(wal->readers, position->segment);
-    int error = reader_read(wal, reader != NULL ? reader : &single, position, buffer, record);
-    if (reader != NULL) {
-        reader_give(wal->readers, reader, files);
-    } else {
-        reader_close(&single, files);
-        tn__wal_memory_free(&wal->memory, single.bytes, true);
+    int error = read_and_check(wal, position, false, buffer, record);
+    if (error == TN_ERROR_DAMAGED) {
+        error = read_and_check(wal, position, wal->options.direct != 0, buffer, record);
     }
     /* The file of a segment that went meanwhile may be another segment now. */
     bool is_gone = position->segment < __atomic_load_n(&wal->readers->first, __ATOMIC_SEQ_CST);

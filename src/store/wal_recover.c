@@ -450,7 +450,6 @@ int tn__wal_recover(struct tn__wal *wal, const struct tn__wal_visitor *visitor,
         .why = why,
         .segment_known = wal->options.segment_known,
         .block_bytes = wal->options.block_bytes,
-        .read_mode = TN_FILE_READ,
     };
     memcpy(scan.cluster_id, wal->options.cluster_id, sizeof(scan.cluster_id));
     memcpy(scan.disk_id, wal->options.disk_id, sizeof(scan.disk_id));

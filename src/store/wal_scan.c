@@ -44,11 +44,12 @@ static bool visit_segment_name(void *visitor, const char *name)
     return true;
 }
 
-static int segment_open(struct tn__wal_scan *scan, struct tn__wal_scan_segment *segment)
+static int segment_open(struct tn__wal_scan *scan, struct tn__wal_scan_segment *segment,
+                        uint32_t mode)
 {
     char name[TN_WAL_NAME_BYTES];
     tn__wal_name(name, segment->number, false);
-    int error = tn__wal_window_open(&scan->window, scan->directory, name, scan->read_mode);
+    int error = tn__wal_window_open(&scan->window, scan->directory, name, mode);
     if (error != TN_OK) {
         tn__text_add(scan->why, "log segment %s cannot be opened: %s", name, tn_strerror(error));
     }
@@ -98,10 +99,11 @@ static bool has_small_blocks(const struct tn__wal_scan *scan,
                                      &first);
 }
 
-/* Read what the segment begins with: its header, and that of its first batch. */
+/* Read what the segment begins with: its header, and that of its first batch. This is the scan's
+ * first use of the file, so it evicts the cached copy. */
 static int segment_look(struct tn__wal_scan *scan, struct tn__wal_scan_segment *segment)
 {
-    int error = segment_open(scan, segment);
+    int error = segment_open(scan, segment, TN_FILE_READ | TN_FILE_EVICT);
     if (error != TN_OK) {
         return error;
     }
@@ -411,7 +413,7 @@ static int segment_walk(struct tn__wal_scan *scan, uint64_t index)
         error = gap_of_segment(scan, segment->number, "its header is damaged");
     }
     if (error == TN_OK) {
-        error = segment_open(scan, segment);
+        error = segment_open(scan, segment, TN_FILE_READ);
     }
     scan->window.ahead_bytes = AHEAD_BYTES;
     scan->vouched = segment->batch_last > scan->vouched ? segment->batch_last : scan->vouched;

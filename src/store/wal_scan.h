@@ -24,6 +24,11 @@
  * durable: the directory may not have been synced, and its name be only in the cache. A number
  * missing in the row is no gap if the sequence goes on: such a segment was rewritten and is gone.
  *
+ * The scan judges the disk. It evicts each segment from the page cache before it reads it, because
+ * a cached copy hides damage, and may have bytes that a failed sync has never stored. What the scan
+ * has read stays in the cache for the replay. Pages that wait for their write-back can't be
+ * evicted. They belong to the tail, which recovery writes again.
+ *
  * A gap counts unless its segment is below the first one needed, or what it held was fetched from
  * peers since (healed). */
 #ifndef TN_STORE_WAL_SCAN_H
@@ -80,7 +85,6 @@ struct tn__wal_scan {
     struct tn__text *why;
     uint64_t segment_known; /* one with this number or above has existed */
     uint32_t block_bytes;   /* of a segment whose header is damaged */
-    uint32_t read_mode;     /* TN_FILE_READ, and maybe TN_FILE_DIRECT */
     bool any_identity;      /* take the ids of the first segment */
     uint8_t cluster_id[16];
     uint8_t disk_id[16];

@@ -59,9 +59,10 @@ int tn__wal_next_begin(struct tn__wal *wal, uint64_t number, uint64_t bytes)
         return error;
     }
     uint64_t former = take_spare(wal, name);
+    /* Readers may have cached the former segment. Each direct write would have to evict a part. */
     uint32_t mode = TN_FILE_READ | TN_FILE_WRITE |
                     (former == 0 ? TN_FILE_CREATE | TN_FILE_EXCLUSIVE | TN_FILE_IN_PLACE : 0) |
-                    (wal->options.direct ? TN_FILE_DIRECT : 0);
+                    (wal->options.direct ? TN_FILE_DIRECT | TN_FILE_EVICT : 0);
     *next = (struct tn__wal_next){.number = number, .former = former, .bytes = bytes};
     error = operations->open(context, wal->options.directory, name, mode, &next->file);
     if (error != TN_OK) {

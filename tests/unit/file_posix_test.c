@@ -1,6 +1,7 @@
 /* The real file operations, in a directory of their own, and the node file over them. */
 #define _GNU_SOURCE
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,7 +9,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -291,6 +294,41 @@ static void a_fifo_in_the_place_of_one_copy_of_the_words_is_replaced(void **stat
     tn__node_file_close(&words);
 }
 
+static void an_evicted_file_is_not_in_the_page_cache(void **state)
+{
+    (void)state;
+    static uint8_t bytes[1 << 20];
+    static unsigned char is_cached[sizeof(bytes) / 4096];
+    tn__file file;
+    assert_int_equal(
+        operations->open(files.context, directory, "f", TN_FILE_WRITE | TN_FILE_CREATE, &file),
+        TN_OK);
+    assert_int_equal(tn__file_write_all(&files, file, 0, bytes, sizeof(bytes)), TN_OK);
+    assert_int_equal(operations->sync(files.context, file), TN_OK);
+    operations->close(files.context, file);
+
+    assert_int_equal(
+        operations->open(files.context, directory, "f", TN_FILE_READ | TN_FILE_EVICT, &file),
+        TN_OK);
+    struct statfs system;
+    assert_int_equal(fstatfs((int)file, &system), 0);
+    void *mapped = mmap(NULL, sizeof(bytes), PROT_READ, MAP_SHARED, (int)file, 0);
+    assert_true(mapped != MAP_FAILED);
+    assert_int_equal(mincore(mapped, sizeof(bytes), is_cached), 0);
+    assert_int_equal(munmap(mapped, sizeof(bytes)), 0);
+    operations->close(files.context, file);
+    /* Other file systems may have no disk, such as tmpfs. A page that the kernel is just using can
+     * stay. */
+    if (system.f_type == EXT4_SUPER_MAGIC || system.f_type == XFS_SUPER_MAGIC) {
+        size_t pages = sizeof(bytes) / (size_t)sysconf(_SC_PAGESIZE);
+        size_t cached = 0;
+        for (size_t i = 0; i < pages; i++) {
+            cached += is_cached[i] & 1U;
+        }
+        assert_true(cached < pages);
+    }
+}
+
 static void space_is_reserved_and_data_synced(void **state)
 {
     (void)state;
@@ -464,6 +502,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_lock_keeps_other_processes_out_until_it_is_closed, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(F1_words_survive_on_a_real_file_system, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_evicted_file_is_not_in_the_page_cache, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(space_is_reserved_and_data_synced, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_probe_tells_what_the_file_system_can_and_leaves_nothing,
                                         set_up, tear_down),

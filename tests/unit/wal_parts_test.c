@@ -310,7 +310,6 @@ static void W5_a_scan_of_an_empty_directory_finds_nothing_and_no_fault(void **st
         .window = {.files = tn__sim_disk_files(disk), .memory = memory, .file = TN_FILE_NONE},
         .why = &text,
         .block_bytes = 512,
-        .read_mode = TN_FILE_READ,
         .any_identity = true,
     };
     assert_int_equal(scan.window.files.operations->open_directory(scan.window.files.context, "d",

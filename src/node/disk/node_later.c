@@ -69,7 +69,6 @@ static void search_log(struct search *search)
                    .file = TN_FILE_NONE},
         .why = &text,
         .block_bytes = TN_WAL_BLOCK_BYTES_MAX,
-        .read_mode = TN_FILE_READ,
         .any_identity = true,
     };
     tn__text_init(&text, search->found, sizeof(search->found));

@@ -21,13 +21,20 @@
 
 /* ---- Single entries -------------------------------------------------------------------------- */
 
+static int locate(struct tn__store *store, uint32_t group, uint64_t slot,
+                  struct tn__wal_position *position)
+{
+    pthread_mutex_lock(&store->index);
+    int error = tn__wal_locate(store->wal, group, slot, position);
+    pthread_mutex_unlock(&store->index);
+    return error;
+}
+
 int tn__store_entry(struct tn__store *store, struct tn__wal_slots *cursor, uint32_t group,
                     uint64_t slot, const struct tn_log_entry **entry, const void **bytes)
 {
     struct tn__wal_position position;
-    pthread_mutex_lock(&store->index);
-    int error = tn__wal_locate(store->wal, group, slot, &position);
-    pthread_mutex_unlock(&store->index);
+    int error = locate(store, group, slot, &position);
     return error != 0
                ? error
                : tn__wal_slots_read(store->wal, cursor, &position, group, slot, entry, bytes);
@@ -87,10 +94,20 @@ static bool add_value(struct values *values, struct tn_log_value *value, const v
     return true;
 }
 
+/* Is this the record of one value that belongs into the next reading? Then it is not read now:
+ * until that reading comes, those of other groups replace the record in the cursor. */
+static bool is_for_next_reading(const struct values *values,
+                                const struct tn__wal_position *position)
+{
+    return values->block != NULL && position->count == 1 &&
+           position->bytes > values->capacity - values->used;
+}
+
 /* Read as many slots as make one reading, and give them to `take`. Returns how many bytes that
  * counts for. */
 static uint64_t serve(struct tn__readings *readings, struct tn__reading *reading)
 {
+    struct tn__store *store = &readings->groups->store;
     struct values values = {0};
     uint64_t least = reading->slot == reading->slot_end ? TN_READING_BYTES_MAX : 0;
     uint32_t count = 0;
@@ -98,11 +115,18 @@ static uint64_t serve(struct tn__readings *readings, struct tn__reading *reading
     while (reading->slot + count < reading->slot_end && count < TN_LOG_RUN_MAX) {
         const struct tn_log_entry *entry = NULL;
         const void *bytes = NULL;
-        error = tn__store_entry(&readings->groups->store, readings->cursor, reading->group,
-                                reading->slot + count, &entry, &bytes);
+        uint64_t slot = reading->slot + count;
+        struct tn__wal_position position;
+        error = locate(store, reading->group, slot, &position);
+        if (error == 0 && is_for_next_reading(&values, &position)) {
+            break;
+        }
+        if (error == 0) {
+            error = tn__wal_slots_read(store->wal, readings->cursor, &position, reading->group,
+                                       slot, &entry, &bytes);
+        }
         if (error != 0) {
-            tn__store_read_failed(&readings->groups->store, reading->group, reading->slot + count,
-                                  error);
+            tn__store_read_failed(store, reading->group, slot, error);
             break;
         }
         readings->entries[count] = *entry;

@@ -12,8 +12,6 @@
 #include "store/wal_scan.h"
 #include "store/wal_states.h"
 
-#define SCAN_AHEAD_BYTES (64U << 10)
-
 struct tn__prefix_reader {
     struct tn__checkpoint_place place;
     struct tn__wal_memory memory;
@@ -132,7 +130,7 @@ static int load_scanned_record(struct tn__prefix_reader *reader, const struct tn
         char name[TN_WAL_NAME_BYTES];
         tn__wal_name(name, run->segment, false);
         error = tn__wal_window_open(window, reader->place.directory, name, TN_FILE_READ);
-        window->ahead_bytes = SCAN_AHEAD_BYTES;
+        window->ahead_bytes = 0; /* the next bytes may be those of other groups */
     }
     reader->loaded.segment = 0;
     if (error == TN_OK && run->offset + run->bytes > window->file_bytes) {
@@ -318,7 +316,6 @@ int tn__prefix_scan(struct tn__prefix_scan *scan, const struct tn__checkpoint_pl
         .why = why,
         .segment_known = record->log_segment,
         .block_bytes = TN_WAL_BLOCK_BYTES_MAX,
-        .read_mode = TN_FILE_READ,
         .any_identity = true,
     };
     memcpy(reader->wal.cluster_id, record->cluster_id, sizeof(reader->wal.cluster_id));

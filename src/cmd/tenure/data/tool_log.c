@@ -434,7 +434,6 @@ static int run(struct log_view *view, const char *action, const char *path)
         (struct tn__wal_scan_visitor){.context = view, .batch = on_batch, .record = on_record};
     scan->why = &text;
     scan->block_bytes = TN_WAL_BLOCK_BYTES_MAX;
-    scan->read_mode = TN_FILE_READ;
     scan->any_identity = true;
     error = tn__node_refuse_later(path, why, sizeof(why));
     error = error == TN_OK ? tn__wal_scan_run(scan) : error;
