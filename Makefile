@@ -140,6 +140,7 @@ else
 	@python3 bench/peers.py
 	@python3 bench/client.py
 	@python3 bench/blocking.py $(if $(OTHER),--other '$(OTHER)')
+	@python3 bench/restart.py $(if $(OTHER),--other '$(OTHER)')
 	@python3 bench/run.py
 	@python3 bench/etcd.py
 	@python3 bench/sites.py

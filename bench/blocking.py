@@ -45,10 +45,10 @@ ROWS = [Row("one proposer: median (µs)", 1, "threads:1:100", "median_us", "no h
 Figures = dict[Row, list[float]]  # one for each round
 
 
-def environment_of(build: pathlib.Path) -> dict[str, str]:
-    """Returns the variables with which PROGRAM loads the library of that build."""
+def environment_of(build: pathlib.Path, program: pathlib.Path = PROGRAM) -> dict[str, str]:
+    """Returns the variables with which the program loads the library of that build."""
     variables: dict[str, str] = cluster.environment(LD_LIBRARY_PATH=str(build / "lib"))
-    loaded = subprocess.check_output(["ldd", PROGRAM], env=variables, text=True)
+    loaded = subprocess.check_output(["ldd", program], env=variables, text=True)
     if f"{build}/lib/libtenure.so" not in loaded:
         raise SystemExit(f"{build} has no lib/libtenure.so that fits: build it first")
     return variables
