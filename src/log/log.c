@@ -215,8 +215,10 @@ bool tn_log_restore(struct tn_log *log, const struct tn_log_entry *entry, uint64
     if (entry->slot <= committed) {
         if (tn__log_acceptor_holds(acceptor, slots, entry->slot)) {
             log->retained_bytes -= tn__log_slot_at(acceptor, slots, entry->slot)->value.bytes;
+            log->retained_count--;
         }
         log->retained_bytes += entry->value.bytes;
+        log->retained_count++;
     }
     tn__log_acceptor_learn(acceptor, slots, entry->slot, entry->ballot, &entry->value, forgotten);
     tn_assert(tn__log_acceptor_holds(acceptor, slots, entry->slot));

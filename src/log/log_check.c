@@ -94,6 +94,7 @@ static uint64_t count_bytes_upto(const struct tn_log *log, uint64_t last)
     for (uint64_t slot = log->acceptor.first; slot <= last; slot++) {
         if (tn__log_acceptor_holds(&log->acceptor, slots, slot)) {
             bytes += tn__log_slot_at(&log->acceptor, slots, slot)->value.bytes;
+            bytes += TN_VALUE_OVERHEAD_BYTES;
         }
     }
     return bytes;
@@ -110,7 +111,7 @@ void tn_log_check(const struct tn_log *log, tn_time now)
     tn__log_acceptor_check(&log->acceptor, slots, tn__log_committed(log));
     tn__log_proposer_check(&log->proposer, tn__log_proposals(log), tn__log_committed(log));
     check_rest(log, now);
-    tn_assert(count_bytes_upto(log, tn__log_committed(log)) == log->retained_bytes);
+    tn_assert(count_bytes_upto(log, tn__log_committed(log)) == tn__log_retained_cost(log));
 }
 
 /* ---- What a step may have changed ------------------------------------------------------------ */

@@ -31,7 +31,7 @@ struct tn__log_checked {
  * invariant that is violated. */
 void tn__log_check_step(const struct tn_log *log, tn_time now, struct tn__log_checked *checked);
 
-/* Add up the committed values in memory that are durable. */
+/* Add up the committed values in memory that are durable, with their overhead. */
 uint64_t tn__log_count_durable_bytes(const struct tn_log *log);
 
 #endif

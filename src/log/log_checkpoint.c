@@ -39,7 +39,7 @@ static void pass(struct tn__log_turn *turn, const struct tn_log_recovered *found
     tn_assert(log->forgets_count + log->acceptor.capacity <= log->forgets_capacity);
     log->forgets_count +=
         tn__log_acceptor_pass(&log->acceptor, tn__log_slots(log), slot, tn__log_forgets(log));
-    log->retained_bytes = 0;
+    log->retained_bytes = log->retained_count = 0;
     log->retained = slot + 1;
     log->passed = slot;
     log->learner.committed = slot;

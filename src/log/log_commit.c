@@ -14,6 +14,9 @@
 /* So many committed slots a member keeps that does not lead, if it keeps no more. */
 #define RETAIN_FEW 4U
 
+/* Values that no member is known to lack may take this fraction of the share (log_share.h). */
+#define SPARE_SHARE_DIVISOR 4096U
+
 /* May the slot after the committed ones be committed? */
 static bool is_next_committed(struct tn_log *log, tn_time now)
 {
@@ -58,6 +61,7 @@ static void commit_one(struct tn__log_turn *turn)
     }
     log->committed_sum += value->bytes;
     log->retained_bytes += value->bytes;
+    log->retained_count++;
     log->counters.committed++;
     tn__log_entry(turn, slot, tn__log_slot_at(&log->acceptor, slots, slot)->ballot, value);
     if (value->kind == TN_LOG_VALUE_CONFIGURATION) {
@@ -122,6 +126,7 @@ static void drop_first(struct tn_log *log)
         uint64_t bytes = tn__log_slot_at(&log->acceptor, slots, slot)->value.bytes;
         tn_assert(log->retained_bytes >= bytes);
         log->retained_bytes -= bytes;
+        log->retained_count--;
     }
     tn__log_forget(log, tn__log_acceptor_drop_first(&log->acceptor, slots));
 }
@@ -139,6 +144,19 @@ bool tn__log_make_room(struct tn_log *log, uint64_t slot)
     return true;
 }
 
+/* What all other members are known to have committed, up to this node's own commit index. */
+static uint64_t committed_by_all(const struct tn_log *log)
+{
+    tn_member_set others = tn__log_others(log);
+    uint64_t least = tn__log_committed(log);
+    for (uint32_t i = 0; i < log->options.nodes_count; i++) {
+        if ((others & tn__log_bit(i)) != 0) {
+            least = tn__smaller(least, log->peers[i].committed);
+        }
+    }
+    return least;
+}
+
 /* The lowest slot that another member may soon ask this node for. A leader knows what its followers
  * have committed, and keeps the last slot that all of them have, to compare the chains (C3).
  * Another member keeps a few slots for members that are just behind it when it begins to lead. What
@@ -148,16 +166,26 @@ static uint64_t needed_from(const struct tn_log *log)
     uint64_t committed = tn__log_committed(log);
     uint64_t needed = committed > RETAIN_FEW ? committed - RETAIN_FEW : 1;
     if (log->proposer.phase != TN__LOG_IDLE) {
-        tn_member_set others = tn__log_others(log);
-        needed = committed;
-        for (uint32_t i = 0; i < log->options.nodes_count; i++) {
-            if ((others & tn__log_bit(i)) != 0) {
-                needed = tn__smaller(needed, log->peers[i].committed);
-            }
-        }
+        needed = committed_by_all(log);
     }
     tn_assert(needed <= committed || committed == 0);
     return tn__smaller(needed, log->durable + 1);
+}
+
+/* Otherwise each idle group would keep its last values. The chain at the commit index is known
+ * without the ring (C3). */
+static void drop_spare_values(struct tn_log *log)
+{
+    uint64_t spare_bytes = log->share_bytes / SPARE_SHARE_DIVISOR;
+    if (tn__log_retained_cost(log) <= spare_bytes) {
+        return;
+    }
+    uint64_t committed = tn__log_committed(log);
+    uint64_t known = log->proposer.phase != TN__LOG_IDLE ? committed_by_all(log) : committed;
+    uint64_t end = tn__smaller(known < committed ? known : committed + 1, log->durable + 1);
+    while (tn__log_retained_cost(log) > spare_bytes && log->acceptor.first < end) {
+        drop_first(log);
+    }
 }
 
 void tn__log_shrink(struct tn__log_turn *turn)
@@ -176,6 +204,7 @@ void tn__log_shrink(struct tn__log_turn *turn)
         }
         drop_first(log);
     }
+    drop_spare_values(log);
     tn_assert(log->acceptor.first <= tn__log_committed(log) + 1);
     tn_assert(log->acceptor.first + log->acceptor.capacity > log->acceptor.highest);
 }

@@ -48,6 +48,7 @@
 #include "log/log_proposer.h"
 #include "log/log_read_lease.h"
 #include "log/log_round_trips.h"
+#include "log/log_share.h"
 #include "log/log_witness.h"
 
 #define TN__LOG_NOBODY TN_LOG_NODES_MAX
@@ -228,7 +229,8 @@ struct tn_log {
     uint64_t forgets_at;
     uint64_t retained;       /* the lowest slot that the store can serve */
     uint64_t retained_bytes; /* committed payload in memory */
-    uint64_t share_bytes;    /* the bound of log_share.h on that; UINT64_MAX: none */
+    uint64_t retained_count; /* committed slots in memory */
+    uint64_t share_bytes;    /* the bound of log_share.h on these; UINT64_MAX: none */
     uint64_t committed_sum;  /* bytes of the payload committed in this run */
     uint64_t proposed_sum;   /* leader: and of what it proposed beyond */
     uint64_t learned;        /* C2: the ring holds the chosen values up to here */
@@ -575,9 +577,14 @@ void tn__log_shrink(struct tn__log_turn *turn);
 /* Drop durable slots while the committed values exceed the share. */
 void tn__log_shrink_to_share(struct tn_log *log);
 
+static inline uint64_t tn__log_retained_cost(const struct tn_log *log)
+{
+    return log->retained_bytes + log->retained_count * TN_VALUE_OVERHEAD_BYTES;
+}
+
 static inline bool tn__log_exceeds_share(const struct tn_log *log)
 {
-    return log->retained_bytes > log->share_bytes;
+    return tn__log_retained_cost(log) > log->share_bytes;
 }
 
 /* ---- log_catch_up.c -------------------------------------------------------------------------- */

@@ -10,5 +10,5 @@ void tn__log_set_share(struct tn_log *log, uint64_t bytes)
 
 uint64_t tn__log_kept_bytes(const struct tn_log *log)
 {
-    return log->retained_bytes;
+    return tn__log_retained_cost(log);
 }

@@ -3,8 +3,8 @@
  * A group keeps committed values in two places. Each place has a pool, with half of the budget:
  *
  *   members   The ring of the log machine (log/log_share.h) keeps values for members that are slow
- *             or absent, and for witnesses that rest. A follower keeps its last few. A member
- *             fetches from a disk what the ring has dropped (C2).
+ *             or absent, and for witnesses that rest. A follower keeps a few short ones. A
+ *             member fetches from a disk what the ring has dropped (C2).
  *   machines  The executor's queue (apply/executor.h) keeps values for state machines that are
  *             slow, stuck or halted, or that replay the log. The rest is read back from the disk.
  *

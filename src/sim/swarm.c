@@ -741,7 +741,7 @@ static void pick_value_budget(struct tn__world_options *world)
 {
     uint64_t random = world->seed + 1;
     if (tn__random_below(&random, 3) == 0 && world->groups_count > 0) {
-        world->value_budget_bytes = PICK(&random, 2, 256, 1024, 4096, 16384);
+        world->value_budget_bytes = PICK(&random, 2, 4096, 8192, 16384, 65536);
     }
 }
 

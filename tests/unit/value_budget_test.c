@@ -383,6 +383,28 @@ static void all_groups_keep_one_pool_for_an_absent_member_which_fetches_the_rest
     expect_all_executed();
 }
 
+static void short_values_count_with_the_memory_that_they_take(void **state)
+{
+    (void)state;
+    absent = 2;
+    for (uint32_t i = 0; i < 200 * GROUPS; i++) {
+        propose(i % GROUPS, 1);
+        run(i % (10 * GROUPS) == 0 ? 4 : 0, TN_MILLISECOND);
+    }
+    let_all_catch_up();
+    assert_in_range(memory_of(0), POOL_BYTES / 4, POOL_BYTES);
+}
+
+static void idle_groups_keep_no_values_if_no_member_is_behind(void **state)
+{
+    (void)state;
+    write_values(0, GROUPS, 10);
+    let_all_catch_up();
+    for (uint32_t self = 0; self < NODES; self++) {
+        assert_int_equal(memory_of(self), 0);
+    }
+}
+
 static void an_idle_group_gives_up_memory_for_the_busy_ones(void **state)
 {
     (void)state;
@@ -500,6 +522,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(all_groups_keep_one_pool_for_an_absent_member_which_fetches_the_rest),
+        TEST(short_values_count_with_the_memory_that_they_take),
+        TEST(idle_groups_keep_no_values_if_no_member_is_behind),
         TEST(an_idle_group_gives_up_memory_for_the_busy_ones),
         TEST(stuck_machines_share_one_pool_and_read_the_rest_once),
         TEST(a_stuck_group_leaves_the_others_enough_to_go_on_from_memory),

@@ -270,7 +270,7 @@ struct tn__executor {
     struct tn__executor_place last;   /* where the next item goes */
     struct tn__executor_place oldest; /* the first item that is not released */
     uint64_t bytes;                   /* of values between `oldest` and `last` */
-    uint64_t share_bytes;             /* a bound like `bytes_max`; the replica sets it */
+    uint64_t share_bytes;             /* bounds tn__executor_kept_bytes(); the replica sets it */
     uint64_t next_bytes;              /* of the value that did not fit, or else of the last one */
     uint64_t queued;                  /* the last slot that was put into the queue */
     uint64_t passed;                  /* the last slot that was released */
@@ -426,6 +426,9 @@ bool tn__executor_begin_removal(struct tn__executor *executor);
 void tn__executor_ask(struct tn__executor *executor);
 /* The loop has asked, and is to look now [executor]. */
 bool tn__executor_tells(struct tn__executor *executor);
+
+/* The bytes of the values in the queue, with their overhead (log/log_share.h). */
+uint64_t tn__executor_kept_bytes(const struct tn__executor *executor);
 
 /* Some of what is committed is not in the queue. */
 bool tn__executor_is_behind(const struct tn__executor *executor);

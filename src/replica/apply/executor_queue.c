@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/numbers.h"
+#include "log/log_share.h"
 
 #define ITEMS_MAX_DEFAULT 4096U
 #define BYTES_MAX_DEFAULT (64ULL << 20)
@@ -314,18 +315,29 @@ static void publish_entries(struct tn__executor *executor)
     atomic_store_explicit(&executor->put, executable_end(executor), memory_order_release);
 }
 
-static uint64_t bytes_limit(const struct tn__executor *executor)
+uint64_t tn__executor_kept_bytes(const struct tn__executor *executor)
 {
-    return tn__smaller(executor->options.bytes_max, executor->share_bytes);
+    uint64_t items = executor->last.position - executor->oldest.position;
+    return executor->bytes + items * TN_VALUE_OVERHEAD_BYTES;
 }
 
 /* How many more values of `next_bytes` fit into the queue. An empty queue takes one of any size. */
 static uint64_t count_fitting(const struct tn__executor *executor)
 {
-    uint64_t limit = bytes_limit(executor);
-    uint64_t free_bytes = limit - tn__smaller(limit, executor->bytes);
-    uint64_t count = free_bytes / tn__larger(executor->next_bytes, 1);
+    uint64_t bytes_max = executor->options.bytes_max;
+    uint64_t share = executor->share_bytes;
+    uint64_t free_bytes = bytes_max - tn__smaller(bytes_max, executor->bytes);
+    uint64_t free_share = share - tn__smaller(share, tn__executor_kept_bytes(executor));
+    uint64_t count = tn__smaller(free_bytes / tn__larger(executor->next_bytes, 1),
+                                 free_share / (executor->next_bytes + TN_VALUE_OVERHEAD_BYTES));
     return executor->bytes == 0 ? tn__larger(count, 1) : count;
+}
+
+static bool has_space_for(const struct tn__executor *executor, uint64_t bytes)
+{
+    uint64_t kept = tn__executor_kept_bytes(executor) + bytes + TN_VALUE_OVERHEAD_BYTES;
+    return executor->bytes == 0 || (executor->bytes + bytes <= executor->options.bytes_max &&
+                                    kept <= executor->share_bytes);
 }
 
 /* Queue as many of these entries as there is room for. */
@@ -337,7 +349,7 @@ static void queue_entries(struct tn__executor *executor, const struct tn_log_ent
         tn_assert(entries[i].slot == executor->queued + 1); /* P8 */
         tn_assert(value->kind != TN_LOG_VALUE_NONE);
         executor->next_bytes = value->bytes;
-        bool fits = executor->bytes == 0 || executor->bytes + value->bytes <= bytes_limit(executor);
+        bool fits = has_space_for(executor, value->bytes);
         struct tn__executor_item *item = fits ? find_room(executor) : NULL;
         if (item == NULL) {
             break;
@@ -428,7 +440,8 @@ static void read_entries_back(struct tn__executor *executor, tn_time now)
     executor->read_at = 0; /* also if the share has shrunk: then a release brings the next try */
     if (executor->reading != 0 || executor->queued >= executor->readable ||
         executor->loading.is_under_way || used > options->items_max / 2 ||
-        executor->bytes > bytes_limit(executor) / 2) {
+        executor->bytes > options->bytes_max / 2 ||
+        (executor->bytes > 0 && tn__executor_kept_bytes(executor) > executor->share_bytes / 2)) {
         return;
     }
     uint64_t room = tn__smaller(options->items_max - used, count_fitting(executor));

@@ -75,7 +75,7 @@ static void give_share(const struct tn__replica_group *group)
 static void charge_queue(struct tn__replica_group *group)
 {
     tn__value_pool_charge(&group->replica->budget.machines, &group->charges.machines,
-                          group->executor->bytes);
+                          tn__executor_kept_bytes(group->executor));
 }
 
 /* Invariant 4. */

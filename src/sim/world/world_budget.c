@@ -7,6 +7,7 @@
 
 #include "base/numbers.h"
 #include "log/log_check.h"
+#include "log/log_share.h"
 #include "sim/world/world_internal.h"
 
 static uint64_t queued_bytes_but_largest(const struct tn__executor *executor)
@@ -16,6 +17,7 @@ static uint64_t queued_bytes_but_largest(const struct tn__executor *executor)
     for (struct tn__executor_place place = executor->oldest;
          place.position < executor->last.position; place.position++) {
         uint64_t bytes = tn__executor_item_at(&place)->entry.value.bytes;
+        bytes += bytes > 0 ? TN_VALUE_OVERHEAD_BYTES : 0;
         sum += bytes;
         largest = tn__larger(largest, bytes);
     }
