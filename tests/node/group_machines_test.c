@@ -1,5 +1,6 @@
 /* Which state machine executes a value, and what that machine receives. Two real nodes run a free
  * group, so each value needs both of them. */
+#include <malloc.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdatomic.h>
@@ -13,6 +14,7 @@
 #include <tenure/error.h>
 #include <tenure/group.h>
 
+#include "log/log_share.h"
 #include "support/node_cluster.h"
 #include "support/show.h"
 
@@ -237,6 +239,19 @@ static void before_propose_changes_the_value_once_for_all_members(void **state)
     assert_int_equal(records[1][1].changes, 0);
 }
 
+/* A proposal is one allocation with its value, which the log may keep for long. */
+static void a_proposal_keeps_no_capacity_that_before_propose_has_not_used(void **state)
+{
+    (void)state;
+    const struct tn_propose_options options = {.machine = 2, .timeout_ns = CLUSTER_PATIENCE_NS};
+    struct tn_proposal *proposal = NULL;
+    start(MACHINES);
+    assert_int_equal(tn_group_propose(groups[0], "a", 1, &options, NULL, NULL, &proposal), TN_OK);
+    size_t bytes = malloc_usable_size(proposal);
+    tn_proposal_free(proposal);
+    assert_in_range(bytes, 1, TN_VALUE_OVERHEAD_BYTES);
+}
+
 static uint32_t pinned_count;
 static _Atomic uint32_t saved_count;
 
@@ -310,6 +325,8 @@ int main(void)
         cmocka_unit_test_teardown(a_batch_has_one_machine_and_one_context, stop),
         cmocka_unit_test_teardown(a_lease_elects_a_master_for_a_free_group, stop),
         cmocka_unit_test_teardown(before_propose_changes_the_value_once_for_all_members, stop),
+        cmocka_unit_test_teardown(a_proposal_keeps_no_capacity_that_before_propose_has_not_used,
+                                  stop),
         cmocka_unit_test_teardown(values_are_executed_while_a_pinned_state_is_saved, stop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -171,6 +171,19 @@ static size_t capacity_of(const struct tn_group *group, const struct tn_state_ma
     return capacity < group->value_bytes_max ? capacity : (size_t)group->value_bytes_max;
 }
 
+/* Free the capacity that before_propose() has not used. The log may keep the call for long, and the
+ * node's budget counts only its value. */
+static struct tn_proposal *shrink_call(struct tn_proposal *call)
+{
+    struct tn_proposal *shrunk = realloc(call, sizeof(*call) + TN_PAYLOAD_LEAD_BYTES +
+                                                   TN_ENVELOPE_BYTES_MAX + call->call.value_bytes);
+    if (shrunk == NULL) {
+        return call;
+    }
+    shrunk->call.payload = shrunk->bytes + TN_PAYLOAD_LEAD_BYTES;
+    return shrunk;
+}
+
 static int make_call(struct tn_group *group, const struct tn_propose_value *value,
                      const struct tn_propose_options *options, struct tn_proposal **made)
 {
@@ -208,7 +221,7 @@ static int make_call(struct tn_group *group, const struct tn_propose_value *valu
         free(call);
         return error;
     }
-    *made = call;
+    *made = capacity > call->call.value_bytes ? shrink_call(call) : call;
     return 0;
 }
 
