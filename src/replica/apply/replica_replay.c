@@ -174,8 +174,10 @@ static bool awaits_opening(const struct tn__replica *replica)
     return stored != NULL;
 }
 
+/* Each opening of a group causes a poll, which calls this. So the cheap check comes first: while a
+ * start opens its groups, it spares a visit to the log and the executor of each open one. */
 bool tn__replica_is_replaying(const struct tn__replica *replica)
 {
     return !tn__replica_is_witness(replica) &&
-           (tn__replica_replaying_group(replica) != NULL || awaits_opening(replica));
+           (awaits_opening(replica) || tn__replica_replaying_group(replica) != NULL);
 }
