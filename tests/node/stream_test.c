@@ -431,11 +431,8 @@ static void give_mixed_frames(void)
     tn__stream_flush(world.dialled.stream);
 }
 
-static void short_and_long_frames_wait_for_a_slow_reader_and_keep_their_order(void **state)
+static void expect_all_bytes_once_the_peer_reads(void)
 {
-    (void)state;
-    open_bulk();
-    give_mixed_frames();
     assert_true(tn__stream_unsent(world.dialled.stream) > 0);
     assert_int_equal(world.accepted.got_bytes, 0);
     tn__stream_resume(world.accepted.stream);
@@ -448,6 +445,14 @@ static void short_and_long_frames_wait_for_a_slow_reader_and_keep_their_order(vo
         wrong += world.accepted.got[i] != byte_at(i);
     }
     assert_int_equal(wrong, 0);
+}
+
+static void short_and_long_frames_wait_for_a_slow_reader_and_keep_their_order(void **state)
+{
+    (void)state;
+    open_bulk();
+    give_mixed_frames();
+    expect_all_bytes_once_the_peer_reads();
     struct tn__stream *sender = world.dialled.stream;
     struct tn__stream *receiver = world.accepted.stream;
     for (uint32_t i = 0; i < 2; i++) { /* the first call follows traffic, the second one none */
@@ -459,8 +464,23 @@ static void short_and_long_frames_wait_for_a_slow_reader_and_keep_their_order(vo
     assert_true(sender->wire.spares_capacity <= TN_NET_INPUT_BYTES);
     assert_true(sender->plain.spares_capacity <= TN_NET_INPUT_BYTES);
     assert_int_equal(receiver->kept.capacity, 0);
-    tn__stream_close(sender);
-    tn__stream_close(receiver);
+}
+
+static void later_bytes_do_not_move_those_of_a_write_in_flight(void **state)
+{
+    (void)state;
+    open_bulk();
+    struct tn__stream *sender = world.dialled.stream;
+    for (size_t position = 0; position < BULK_BYTES;) {
+        uint8_t bytes[4096];
+        for (size_t i = 0; i < sizeof(bytes); i++) {
+            bytes[i] = byte_at(position++);
+        }
+        tn__stream_write(sender, bytes, sizeof(bytes));
+        tn__stream_flush(sender);
+        assert_true(sender->writing_bytes + sender->wire.offset <= sender->wire.chunks_length);
+    }
+    expect_all_bytes_once_the_peer_reads();
 }
 
 static void long_frames_count_against_the_bound_of_the_output(void **state)
@@ -476,15 +496,22 @@ static void long_frames_count_against_the_bound_of_the_output(void **state)
         give(&position, 1 << 20);
     }
     assert_in_range(unsent, BULK_BYTES_MAX - (1 << 20) + 1, BULK_BYTES_MAX + 4096); /* TLS adds */
-    tn__stream_close(world.accepted.stream);
-    uv_run(&world.loop, UV_RUN_DEFAULT);
-    assert_int_equal(world.dialled.closed, 1);
+    while (world.dialled.closed == 0) {
+        uv_run(&world.loop, UV_RUN_ONCE);
+    }
     assert_int_equal(world.dialled.error, TN_ERROR_BUSY);
 }
 
+static int end_bulk(void **state)
+{
+    tn__stream_close(world.dialled.stream);
+    tn__stream_close(world.accepted.stream);
+    return end(state);
+}
+
 #define PLAIN_AND_TLS(function)                                                                    \
-    cmocka_unit_test_setup_teardown(function, begin, end),                                         \
-        ((struct CMUnitTest){#function "_with_tls", function, begin_with_tls, end, NULL})
+    cmocka_unit_test_setup_teardown(function, begin, end_bulk),                                    \
+        ((struct CMUnitTest){#function "_with_tls", function, begin_with_tls, end_bulk, NULL})
 
 int main(void)
 {
@@ -504,6 +531,7 @@ int main(void)
                                         begin, end),
         cmocka_unit_test_setup_teardown(an_owner_may_close_inside_its_callbacks, begin, end),
         PLAIN_AND_TLS(short_and_long_frames_wait_for_a_slow_reader_and_keep_their_order),
+        PLAIN_AND_TLS(later_bytes_do_not_move_those_of_a_write_in_flight),
         PLAIN_AND_TLS(long_frames_count_against_the_bound_of_the_output),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
