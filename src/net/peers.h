@@ -263,8 +263,8 @@ bool tn__peers_bulk_connected(const struct tn__peers *peers, uint32_t member);
 size_t tn__peers_bulk_unsent(const struct tn__peers *peers, uint32_t member);
 
 /* Append a whole frame of log messages, and take its memory if that saves a copy; `frame` is empty
- * after it. False: not connected, or too much waits on the bulk connection: the frame is dropped.
- */
+ * after it. A frame that is at least half full is sent at once, with all before it. False: not
+ * connected, or too much waits on the bulk connection: the frame is dropped. */
 bool tn__peers_give(struct tn__peers *peers, uint32_t member, enum tn__channel connection,
                     struct tn__buffer *frame);
 

@@ -306,6 +306,19 @@ static void bulk_frames_beyond_so_many_connections_wait_for_the_next_flush(void 
     run_until(&sides[1].frames, 2);
 }
 
+static void a_full_frame_does_not_wait_for_the_flush(void **state)
+{
+    (void)state;
+    connect_both(true);
+    const struct tn__stream *stream = sides[0].peers->peers[1].bulk->stream;
+    uint64_t sent = tn__stream_sent(stream);
+    assert_true(give(0, TN_CHANNEL_BULK, 100000));
+    assert_int_equal(tn__stream_sent(stream), sent);
+    assert_true(give(0, TN_CHANNEL_BULK, TN_LOG_FRAME_BYTES_FULL));
+    assert_true(tn__stream_sent(stream) > sent);
+    run_until(&sides[1].frames, 2);
+}
+
 static void garbage_on_the_bulk_connection_ends_that_alone(void **state)
 {
     (void)state;
@@ -442,6 +455,7 @@ int main(void)
             a_member_that_does_not_read_loses_bulk_frames_and_nothing_else, setup, teardown),
         cmocka_unit_test_setup_teardown(
             bulk_frames_beyond_so_many_connections_wait_for_the_next_flush, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_full_frame_does_not_wait_for_the_flush, setup, teardown),
         cmocka_unit_test_setup_teardown(garbage_on_the_bulk_connection_ends_that_alone, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(the_bulk_connection_ends_with_the_control_connection, setup,
