@@ -10,7 +10,7 @@
 #define TN_VALUE_OVERHEAD_BYTES 640U
 
 /* Each later step drops the oldest committed values until at most `bytes` are in memory, or the
- * oldest one is not durable yet. Values that no member is known to lack get a small part of that. */
+ * oldest one is not durable yet. Values that no member is known to lack get far less. */
 void tn__log_set_share(struct tn_log *log, uint64_t bytes);
 
 /* The bytes of the committed values in memory, with their overhead. */
