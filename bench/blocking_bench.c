@@ -5,8 +5,9 @@
  *   threads:N:BYTES   N threads call tn_group_propose_wait(), each for one of the groups
  *   flight:N:BYTES    one thread keeps N proposals with callbacks in flight
  *
- * Each load runs for a third of SECONDS unmeasured, and then for SECONDS. It prints one JSON
- * object. Processor time and page faults are for one value, and include all three processes. */
+ * Each load runs for a third of SECONDS unmeasured, and then for SECONDS. Large values get a whole
+ * SECONDS of warm-up, in which the members' buffers grow. A load prints one JSON object. Processor
+ * time and page faults are for one value, and include all three processes. */
 #define _GNU_SOURCE
 #include <pthread.h>
 #include <stdio.h>
@@ -15,7 +16,7 @@
 
 #include "log_cluster.h"
 
-enum { THREADS_MAX = 1024 };
+enum { THREADS_MAX = 1024, LARGE_BYTES = 10000 };
 
 static void expect(bool holds, const char *text)
 {
@@ -139,7 +140,7 @@ static void measure(struct log_cluster *cluster, const char *name, const struct 
 {
     struct log_result result;
     struct log_order warm_up = *order;
-    warm_up.seconds /= 3;
+    warm_up.seconds /= order->value_bytes < LARGE_BYTES ? 3 : 1;
     log_cluster_order(cluster, &warm_up, &result);
     const struct usage before = settled_usage(cluster);
     log_cluster_order(cluster, order, &result);
