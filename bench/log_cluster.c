@@ -263,7 +263,8 @@ static void run(struct cluster *base, uint32_t index, bool first)
                                            .machines = machines,
                                            .machines_count = cluster_of->prepares ? 2 : 1,
                                            .priority = index == 0 ? 0 : 8,
-                                           .window_slots = 4096};
+                                           .window_slots =
+                                               cluster_of->has_default_window ? 0 : 4096};
         int error = tn_group_open(member->node, &options, &member->groups[i], why, sizeof(why));
         if (error != TN_OK) {
             fprintf(stderr, "bench: group %u: %s: %s\n", i, tn_err_name(error), why);
@@ -312,8 +313,10 @@ void log_cluster_start(struct log_cluster *cluster, uint32_t groups, uint32_t by
 {
     static const struct tn_lease_table_options table = {.proposer_ns = 2 * TN_SECOND,
                                                         .names_max = 4096};
-    *cluster = (struct log_cluster){
-        .groups = groups, .state_mib = cluster->state_mib, .prepares = cluster->prepares};
+    *cluster = (struct log_cluster){.groups = groups,
+                                    .state_mib = cluster->state_mib,
+                                    .prepares = cluster->prepares,
+                                    .has_default_window = cluster->has_default_window};
     cluster->page = mmap(NULL, sizeof(*cluster->page), PROT_READ | PROT_WRITE,
                          MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (cluster->page == MAP_FAILED) {
