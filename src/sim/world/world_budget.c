@@ -1,8 +1,8 @@
 /* The judge of the node's budget for committed values (replica/value_budget.h). It adds up the
  * values that the groups hold, and does not use the replica's own accounts.
  *
- *   budget.members   The durable values in all rings take at most half of the budget.
- *   budget.machines  So do the values in all executors' queues, without the largest of each. */
+ *   budget.ring  The durable values in all rings take at most half of the budget.
+ *   budget.exec  So do the values in all executors' queues, without the largest of each. */
 #include <inttypes.h>
 
 #include "base/numbers.h"
@@ -39,12 +39,12 @@ void tn__sim_judge_budget(const struct tn__world_process *process)
         in_queues += group->executor != NULL ? queued_bytes_but_largest(group->executor) : 0;
     }
     if (in_rings > half) {
-        tn__world_object(process->world, process->index, "budget.members",
+        tn__world_object(process->world, process->index, "budget.ring",
                          "%" PRIu64 " bytes are kept for other members, of %" PRIu64 " allowed",
                          in_rings, half);
     }
     if (in_queues > half) {
-        tn__world_object(process->world, process->index, "budget.machines",
+        tn__world_object(process->world, process->index, "budget.exec",
                          "%" PRIu64 " bytes wait for state machines, of %" PRIu64 " allowed",
                          in_queues, half);
     }
