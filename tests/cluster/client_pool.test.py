@@ -344,6 +344,14 @@ def a_write_takes_no_idle_connection_without_a_probe_and_is_sent_once():
     assert server.count("/v3/kv/txn") == 1 and server.connections[-1].paths == ["/v3/kv/txn"]
 
 
+def a_port_that_has_answered_is_not_called_the_wrong_one():
+    server = Server()
+    server.drops_at = "/v3/kv/txn"
+    program = Program(server.endpoints)
+    assert program("put", LONG) != 0 and "ended the connection" in program.why
+    assert "port for members" not in program.why, program.why
+
+
 def a_write_may_outlast_its_round_within_the_limit_of_its_call():
     server = Server()
     server.delays = {"/version": 1.6, "/v3/kv/txn": 1.6}
@@ -425,6 +433,7 @@ def main():
                  idle_connections_are_kept_for_a_time_with_keep_alive,
                  a_fault_ends_the_idle_connections_of_its_address,
                  a_write_takes_no_idle_connection_without_a_probe_and_is_sent_once,
+                 a_port_that_has_answered_is_not_called_the_wrong_one,
                  a_write_may_outlast_its_round_within_the_limit_of_its_call,
                  new_certificates_retire_idle_connections_but_no_session,
                  files_that_do_not_load_leave_the_former_certificates,

@@ -24,7 +24,8 @@ int tn__http_pump(struct tn__http *http, char *body, size_t size, size_t *bytes,
             return TN_ERROR_CLOSED;
         }
         if (want == TN_TLS_ENDED) {
-            bool tls = !http->secure && response->head_bytes == 0; /* perhaps */
+            bool has_answered = http->connection != NULL && http->connection->trip_ns != 0;
+            bool tls = !http->secure && response->head_bytes == 0 && !has_answered; /* perhaps */
             return tn__response_end(response)
                        ? TN_OK
                        : tn__http_fail(
