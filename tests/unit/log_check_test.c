@@ -133,6 +133,7 @@ static void the_place_of_a_slot_that_was_dropped_is_checked(void **state)
     struct tn__log_slot kept = *place_of(log, log->acceptor.first);
     log->acceptor.first++; /* as if it had been dropped, and its place not cleared */
     log->retained_bytes -= kept.value.bytes;
+    log->retained_count--;
     assert_true(step_check_finds(log, &checked));
     *place_of(log, log->acceptor.first - 1) = (struct tn__log_slot){0};
     assert_false(step_check_finds(log, &checked));
@@ -144,6 +145,7 @@ static void the_place_of_a_slot_that_was_dropped_is_checked(void **state)
                                                                 .ballot = checked.ballot}));
     *place_of(log, log->acceptor.first) = kept;
     log->retained_bytes += kept.value.bytes;
+    log->retained_count++;
     look(log, &checked);
     cluster_free(cluster);
 }

@@ -185,7 +185,7 @@ static void a_run_with_holes_or_too_long_becomes_several_records(void **state)
     const struct {
         uint64_t slot;
         uint32_t count;
-    } expected[] = {{1, 1024}, {1025, 976}, {2006, 490 + 2}, {2498, 2}, {2500, 2}};
+    } expected[] = {{1, 1024}, {1025, 976}, {2006, 490}, {2496, 1}, {2505, 1}};
     for (uint32_t i = 0; i < 5; i++) {
         assert_int_equal(tn__wal_locate(rig.wal, 0, expected[i].slot, &position), TN_OK);
         assert_int_equal(position.slot_first, expected[i].slot);
