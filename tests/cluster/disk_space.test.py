@@ -181,7 +181,13 @@ def the_next_checkpoint_would_not_fit():
         and "would not fit" in three.log("b") and not shortages("c")))
     check("a_metric_has_the_free_space", lambda: (
         three.metric("b", "tenure_disk_free_bytes") == three.free_kib("b") << 10))
-    must(lambda: three.put("a", MIB) and "no checkpoint was made" in three.log("b"))
+
+    def checkpoint_fails():
+        """The advice is for the present data, so the history of these writes is not kept."""
+        write_alone(4, MIB)
+        three.tool("a", "compact")
+        return "no checkpoint was made" in three.log("b")
+    must(checkpoint_fails)
     free_as_advised("b", "checkpoint_space")
     must(lambda: "fits on the disk again" in three.log("b"))
     three.hosts["b"].path("tenured.log").write_text("")
