@@ -14,7 +14,7 @@ report() {
         failed=1
         echo "not ok $1 - exports_$3"
         sed 's/^/# /' "$scratch/said"
-        echo "# a new function needs a line under the last version in packaging/libtenure.map"
+        echo "# a new function needs a line under the last version in packaging/${4:-libtenure}.map"
     fi
 }
 
@@ -43,13 +43,13 @@ has_its_list() {
         sed -n 's/^\([^T][^ @]*\).*/\1/p' | LC_ALL=C sort | diff "$scratch/listed" -
 }
 has_its_list libtenure-sim >"$scratch/said"
-report 3 $? of_the_simulator_are_those_of_its_list
+report 3 $? of_the_simulator_are_those_of_its_list libtenure-sim
 
 has_its_list libtenure-client >"$scratch/said"
-report 4 $? of_the_client_are_those_of_its_list
+report 4 $? of_the_client_are_those_of_its_list libtenure-client
 
 declared_in client.h | diff - "$scratch/listed" >"$scratch/said"
-report 5 $? of_the_client_are_those_of_its_header
+report 5 $? of_the_client_are_those_of_its_header libtenure-client
 
 echo 1..5
 exit $failed
