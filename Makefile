@@ -38,7 +38,7 @@ RUNNER := CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) python3 tools/test.py --compile \
 TEST := $(RUNNER) $(if $(ONLY),--only '$(ONLY)')
 OTHER_SETS := $(filter-out test,$(SETS))
 # The runner builds what its programs need. A whole set other than the quick one builds everything.
-BEFORE_TEST := $(if $(ONLY),test-setup,$(if $(OTHER_SETS),tests,test-setup))
+BEFORE_TEST := $(if $(ONLY),only-setup,$(if $(OTHER_SETS),tests,test-setup))
 # Without the longest clusters and unit tests. `make asan` runs those unit tests.
 RUNTIME_TESTS := node/* cluster/* unit/* sim/takeover_test \
     ^log_random_test ^node_file_test ^wal_crash_test ^wal_fault_test \
@@ -48,7 +48,7 @@ THREAD_TESTS := node/* cluster/* executor_threads_test explore_table_test file_r
     latest_test
 
 .DEFAULT_GOAL := build
-.PHONY: site languages examples tests test-setup
+.PHONY: site languages examples tests test-setup only-setup
 .PHONY: help setup build run test bench sim explore mutants patroni kubernetes clients fuzz asan \
 	asan-runtime recipes calls tsan clang format lint tidy amalgamation deb static fresh \
 	long sim-coverage subproject upgrade swap trial arm64 console playground install clean \
@@ -88,6 +88,12 @@ test-setup: setup
 	@tools/setup.sh test || true
 	@$(SEARCH_AGAIN)
 
+# Only the packages of the programs that ONLY selects.
+only-setup:
+	@tools/setup.sh python
+	@$(TEST) --install $(SETS:%=--set %)
+	@$(SEARCH_AGAIN)
+
 tests: test-setup ## build the product, the examples, the tests and the benchmarks; run nothing
 	@$(FOR_TESTS)
 	@cmake --build build -j $(JOBS) --target all examples tests benchmarks
@@ -96,7 +102,7 @@ test: $(BEFORE_TEST) ## the quick tests; ONLY=pattern: some of any set; REPEAT=n
 	@$(FOR_TESTS)
 ifeq ($(OTHER_SETS),)
 	@! grep '^tests: left out' build/left_out.txt || cmake --build build --target needs_cmocka
-else
+else ifeq ($(ONLY),)
 	@tools/setup.sh ci || true
 	@tools/unpack.sh etcd || true
 	@tools/unpack.sh nginx || true
@@ -283,10 +289,9 @@ clang: test-setup ## build and test with clang
 	@cmake --build build-clang -j $(JOBS) --target all examples tests benchmarks
 	@$(TEST) --build build-clang
 
-format: ## format every C file with clang-format
+format: ## format the C files that `make lint` checks, with clang-format
 	@tools/setup.sh format
-	@find include src tests bench examples \( -name '*.[ch]' -o -name '*.[ch]pp' \) -print0 | \
-		xargs -0 clang-format -i
+	@python3 tools/lint.py --format
 
 lint: ## the house rules for sources, clang-tidy, clang-format, flake8, mypy and shellcheck
 	@tools/setup.sh lint

@@ -7,7 +7,7 @@
     .js      eslint (.eslintrc.json), and tsc for names and JSDoc types
 
 clang-tidy's path analyzer takes most of the time, so it runs only on files that are named, or with
---analyze-all, as in `make long`.
+--analyze-all, as in `make long`. --format runs no linter, and lets clang-format rewrite the files.
 
 The scripts of one folder are the parts of one page: they share their top-level names.
 
@@ -35,6 +35,7 @@ SUFFIXES = {".c": "c", ".h": "c", ".cpp": "c", ".hpp": "c",
             ".py": "python", ".sh": "shell", ".js": "js"}
 TSC_FLAGS = ["--allowJs", "--checkJs", "--noEmit", "--strict", "--skipLibCheck", "--target",
              "es2022", "--lib", "es2022,dom,dom.iterable"]
+CLANG_FORMAT = ["clang-format", f"--style=file:{HERE / '.clang-format'}"]
 DEBIAN_MODULES = "/usr/share/nodejs"  # only Debian's build of node searches there by default
 
 
@@ -106,8 +107,7 @@ def commands_for(root: pathlib.Path, names: list[str], analyzes: bool) -> list[l
                  *([] if analyzes else ["--checks=-clang-analyzer-*"]), name, "--",
                  *(CXX_FLAGS if name.endswith("pp") else C_FLAGS)] for name in c]
     if c:
-        commands.append(["clang-format", f"--style=file:{HERE / '.clang-format'}", "--dry-run",
-                         "--Werror", *c])
+        commands.append([*CLANG_FORMAT, "--dry-run", "--Werror", *c])
     if python:
         commands.append(["flake8", "--max-line-length=100", *python])
     # One run per file: mypy treats two scripts of the same name as one module.
@@ -118,6 +118,11 @@ def commands_for(root: pathlib.Path, names: list[str], analyzes: bool) -> list[l
     if scripts:
         commands += commands_for_scripts(root, scripts)
     return commands
+
+
+def commands_to_format(root: pathlib.Path, names: list[str]) -> list[list[str]]:
+    c = [name for name in names if language_of(root / name) == "c"]
+    return [[*CLANG_FORMAT, "-i", *c]] if c else []
 
 
 def complaint_of(root: pathlib.Path, command: list[str]) -> str:
@@ -137,6 +142,8 @@ def main() -> int:
                         help="the files of this commit are exempt")
     parser.add_argument("--analyze-all", action="store_true",
                         help="run the path analyzer on all new files")
+    parser.add_argument("--format", action="store_true",
+                        help="format the new C files, and check nothing")
     parser.add_argument("files", nargs="*", help="only these of the new files")
     arguments = parser.parse_args()
     root = arguments.root.resolve()
@@ -144,7 +151,8 @@ def main() -> int:
         since = oldest_known(root, arguments.since)
         names = [name for name in (new_files(root, since) if since else [])
                  if language_of(root / name) and name in (arguments.files or [name])]
-        commands = commands_for(root, names, arguments.analyze_all or bool(arguments.files))
+        commands = commands_to_format(root, names) if arguments.format else \
+            commands_for(root, names, arguments.analyze_all or bool(arguments.files))
         with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
             found = pool.map(lambda one: complaint_of(root, one), commands)
             complaints = [one for one in found if one]

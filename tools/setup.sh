@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the Debian packages that a build needs and this machine lacks.
 #
-#   tools/setup.sh [SET...]     the packages of the product, and those of the sets named
+#   tools/setup.sh [NAME...]    the packages of the product, and the named sets or packages
 #
 # Silent and instant when nothing is missing. Otherwise: as root, or by sudo where that asks for
 # nothing or can ask at a terminal, apt-get installs them; else one line names them, status 1.
@@ -11,7 +11,7 @@ cd "$(dirname "$0")/.."
 
 wanted=$(awk -v sets=" $* " '/^[^#]/ {
     is_wanted = NF == 1
-    for (i = 2; i <= NF; i++) is_wanted += index(sets, " " $i " ")
+    for (i = 1; i <= NF; i++) is_wanted += index(sets, " " $i " ")
     if (is_wanted && !seen[$1]++) print $1
 }' tools/packages.txt)
 command -v dpkg-query >/dev/null 2>&1 || exit 0

@@ -14,6 +14,7 @@ Marks, each on a comment line of its own among the first 80 lines of a script or
     build: plain    skipped when the build directory is a sanitized one
     needs: TARGET...    what --compile must build for it. A C test needs itself without this mark,
                     and a script needs tenured and tenure. Skipped if CMake has left a target out
+    packages: NAME...   what --install must get for it, if test_packages.py has less for its kind
 
 A program gets TN_SOURCE_DIR, TN_BUILD_DIR (both absolute), a TMPDIR of its own that is removed
 afterwards, no stdin, and a process group of its own. Where namespaces are allowed it also gets a
@@ -44,6 +45,7 @@ import time
 import changes
 import contention
 import test_disturb
+import test_packages
 import test_plan
 import test_report
 
@@ -66,7 +68,8 @@ MAKE_VARIABLES = ("MAKEFLAGS", "MFLAGS", "MAKELEVEL", "DESTDIR", "REPEAT", "DIST
 SCRIPT_TARGETS = ("bin/tenured", "bin/tenure")
 
 MARK = re.compile(r"^\s*(?:#|/\*|//|\*)\s*"
-                  r"(serial|quiet|timeout:\s*\d+|build:\s*plain|needs:[\w/ .-]+?)\s*(?:\*/)?\s*$")
+                  r"(serial|quiet|timeout:\s*\d+|build:\s*plain|(?:needs|packages):[\w/ .-]+?)"
+                  r"\s*(?:\*/)?\s*$")
 RESULT = re.compile(r"^(ok|not ok)\b[ \t]*(\d+)?[ \t]*(.*)$")
 SKIP = re.compile(r"#\s*skip\b:?[ \t]*(.*)$", re.IGNORECASE)
 PLAN = re.compile(r"^1\.\.(\d+)(.*)$")
@@ -82,6 +85,7 @@ class Program:
     plain: bool = False
     timeout: int = TIMEOUT_SECONDS
     targets: tuple = SCRIPT_TARGETS
+    packages: tuple = test_packages.OF_SCRIPT
     cost: test_plan.Cost = test_plan.Cost()
     command: str = ""  # repeats this run of the program
 
@@ -97,6 +101,8 @@ class Program:
                     self.quiet = True
                 elif mark[1].startswith("needs"):
                     self.targets += tuple(mark[1].split(":")[1].split())
+                elif mark[1].startswith("packages"):
+                    self.packages += tuple(mark[1].split(":")[1].split())
                 elif mark[1].startswith("build"):
                     self.plain = True
                 else:
@@ -171,7 +177,7 @@ def discover(source, build):
     stale = [path for path in sorted(build.glob("tests/*_test")) if path.name not in sources]
     for name, text in sorted(sources.items()):
         program = Program(f"{text.parent.name}/{name}", build / "tests" / name,
-                          targets=(f"tests/{name}",))
+                          targets=(f"tests/{name}",), packages=test_packages.OF_C_TEST)
         program.read_marks(text)
         programs.append(program)
     for pattern in ("tests/*/*.test.sh", "tests/*/*.test.py"):
@@ -509,6 +515,8 @@ def parse_arguments():
                         "directories into tests/times.txt; the last directory has priority")
     parser.add_argument("--list", action="store_true",
                         help="run nothing, and print the chosen programs with their sets")
+    parser.add_argument("--install", action="store_true",
+                        help="run nothing, and install the packages that the chosen programs need")
     parser.add_argument("--compile", action="store_true",
                         help="first build what the chosen programs need")
     parser.add_argument("--repeat", type=int, default=1, metavar="N",
@@ -545,6 +553,11 @@ def main():
         if arguments.store_times:
             return store_times(programs, runner.source, arguments.store_times)
         sets = sets_of(programs, runner.source, wanted)
+        programs = [p for p in programs
+                    if selected(p.name, arguments.only) and sets[p.name] in wanted]
+        if arguments.install:
+            test_packages.install(runner.source, {p.name: p.packages for p in programs})
+            return 0
         costs = test_plan.read_costs(runner.source / "tests/times.txt")
     except test_plan.BadPlan as why:
         print(f"{why}\n0 passed, 1 failed, 0 skipped")
@@ -553,7 +566,6 @@ def main():
     for program in programs:
         program.cost = costs.get(program.name, program.cost).slowed(factor)
         program.command = command_for(program, arguments)
-    programs = [p for p in programs if selected(p.name, arguments.only) and sets[p.name] in wanted]
     if arguments.list:
         print("".join(f"{sets[p.name]:8}{p.name}\n" for p in programs), end="")
         return 0

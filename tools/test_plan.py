@@ -23,7 +23,7 @@ TIMES_HEAD = """\
 
 
 class BadPlan(Exception):
-    """tests/sets.txt or tests/times.txt has a line that is not understood."""
+    """tests/sets.txt, tests/times.txt or a program's marks have a line that is not understood."""
 
 
 @dataclasses.dataclass(frozen=True)

@@ -5,6 +5,7 @@ Each kind of caller tries each row: with authentication on, with --require-login
 file, with derived certificates, and at the metrics port. The test fails if a route in the source
 has no row here.
 """
+# packages: python3-grpcio
 import base64
 import collections
 import json

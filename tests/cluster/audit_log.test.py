@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """--audit-log: which requests get which line, and what a bad disk does to the file."""
+# packages: python3-grpcio
 # needs: bin/tenured bin/tenure tests/watched_sync.so
 import contextlib
 import json

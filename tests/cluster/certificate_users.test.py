@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Which user a client's certificate names. Where etcd is installed, it must give the same answers
 with the same options."""
+# packages: etcd python3-grpcio
 import pathlib
 import shutil
 import subprocess

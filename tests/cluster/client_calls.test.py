@@ -4,6 +4,7 @@
 Each case also checks that the library prints nothing, changes no signal, and leaves no descriptor
 open. Arguments select the cases whose names contain them.
 """
+# packages: etcd
 # needs: program_tenured program_tenure client_calls
 # timeout: 300
 import contextlib

@@ -6,6 +6,7 @@ A cell that does not apply is skipped with its reason. Arguments select the rows
 Library, Python) and the servers (Tenured, Etcd) whose names contain them. `--quick` selects the
 rows that CI runs. lock_trials.test.py has the situations of locks that need no network.
 """
+# packages: etcd
 # needs: program_tenured program_tenure client_driver
 # timeout: 2400
 import concurrent.futures

@@ -3,6 +3,7 @@
 
 access.test.py tries each route with them.
 """
+# packages: python3-grpcio
 import json
 import pathlib
 import queue

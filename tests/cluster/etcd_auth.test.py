@@ -4,6 +4,7 @@
 The members of a cluster get the requests in turn, so a token of one holds at all. Where an
 etcd-server is installed, it gets the same requests, and must give the same answers.
 """
+# packages: etcd
 import base64
 import contextlib
 import http.client

@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """What clients of etcd 3.7 rely on: where messages end, gzip, the version, and the metrics."""
+# packages: python3-grpcio python3-etcd3gw python3-h2
 import base64
 import json
 import pathlib

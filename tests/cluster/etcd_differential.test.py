@@ -14,6 +14,7 @@ requests in turn. TROUBLES=n needs three members or more: so many
 times a member is killed while others have requests under way, and started again later, or the
 leader has to change. The answers must be the same all the while.
 """
+# packages: etcd python3-grpcio python3-protobuf
 import decimal
 import importlib.util
 import json

@@ -3,6 +3,7 @@
 
 They ask 127.0.0.1:2379, so they run in a network of their own.
 """
+# packages: python3-etcd3gw python3-testtools python3-oslotest
 import os
 import pathlib
 import re

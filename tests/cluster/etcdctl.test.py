@@ -5,6 +5,7 @@ Both must print the same. Only numbers that a server chooses for itself may diff
 `check perf` and `check datascale`, which take a minute and judge by the clock, and the commands
 that read etcd's own files. etcd_members.test.py has the changes of members.
 """
+# packages: etcd
 # timeout: 120
 import json
 import pathlib

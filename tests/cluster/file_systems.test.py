@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """A member on real file systems that run out of space: btrfs, few inodes, and many backups."""
+# packages: btrfs-progs
 import base64
 import contextlib
 import http.client

@@ -3,6 +3,7 @@
 
 Both must give the same answers, because the commands use nothing but etcd's JSON API.
 """
+# packages: etcd
 # timeout: 200
 import base64
 import contextlib

@@ -11,6 +11,7 @@ linearizable, by the log's order and by a search.
 No duration is asserted; that operations return again after each fault is. The seed is printed;
 SEED=n repeats its choices, ROUNDS=n makes it longer.
 """
+# packages: e2fsprogs
 # needs: log_member log_judge test_preloads
 # quiet
 # build: plain

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """tenure migrate: from an etcd, where one is installed, and from a tenured, into a tenured.
 Into an etcd the copy is not exact."""
+# packages: etcd
 # timeout: 200
 import base64
 import json

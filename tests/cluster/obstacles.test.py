@@ -3,6 +3,7 @@
 
 No program runs here, so each group is closed everywhere, and a change that needs one waits.
 """
+# packages: browser
 # needs: bin/tenured bin/tenure
 import json
 import pathlib

@@ -2,6 +2,7 @@
 """The console: its headers, and what one browser shows of a running cluster.
 
 With PICTURES=FOLDER in the environment, each view is saved there at both widths."""
+# packages: browser nginx
 # timeout: 600
 import contextlib
 import os

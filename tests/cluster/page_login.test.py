@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """The status page of a member with --require-login: by password, and by certificate."""
+# packages: browser
 import contextlib
 import pathlib
 import select

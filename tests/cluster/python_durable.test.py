@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Durable locks and logins of python/tenure.py, at tenured and at etcd."""
+# packages: etcd
 import base64
 import contextlib
 import http.client

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The type stubs agree with the modules and with the guides' programs. The guide's examples of a
 single try and of keys run as printed."""
+# packages: python3-etcd3gw mypy
 # build: plain
 # timeout: 300
 import pathlib

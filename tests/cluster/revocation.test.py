@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Revoking derived certificates: at each member, for requests that wait, and through snapshots."""
+# packages: etcd
 # timeout: 120
 import concurrent.futures
 import http.client

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """tenure rollback and tenure history, against tenured and, where it is installed, etcd."""
+# packages: etcd
 # timeout: 200
 import base64
 import contextlib

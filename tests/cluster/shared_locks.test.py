@@ -4,6 +4,7 @@
 The same clients run against tenured and etcd. Their leases are long, so a waiter that gets its
 turn was woken by its watch and not by a renewal.
 """
+# packages: etcd
 # timeout: 240
 import pathlib
 import select

@@ -7,6 +7,7 @@ In each round etcd changes and compacts the store, and then tenured does. So eac
 other has written, and etcd modifies the bbolt pages that tenured has made. In every second round
 tenured takes over etcd's directory. Newer releases of etcd need etcdutl in the PATH.
 """
+# packages: etcd
 # timeout: 200
 import base64
 import json

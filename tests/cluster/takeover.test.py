@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """tenured starts on the data directories of a real etcd, and is killed at its steps."""
+# packages: etcd
 # needs: test_preloads
 # timeout: 300
 import base64

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A plain lock and a durable lock of one name exclude each other, in the tool and in Python.
 src/locks/other_kind.h has the rules."""
+# packages: etcd
 # timeout: 300
 import asyncio
 import contextlib

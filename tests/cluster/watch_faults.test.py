@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A watch is current, or reports that it is not: the C client and `tenure watch`, at tenured and
 at etcd. unit/watch_client_test.c has the decisions, and this test has their requests."""
+# packages: etcd
 # needs: program_tenured program_tenure client_watcher
 # timeout: 400
 import contextlib

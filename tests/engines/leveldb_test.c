@@ -1,4 +1,5 @@
 /* A sound machine on LevelDB passes tenure/sim.h, although a thread compacts its files. */
+/* packages: libleveldb-dev */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>

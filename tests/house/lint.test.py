@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """tools/lint.py on small repositories: each linter can fail, and old files are exempt."""
+# packages: lint
 # build: plain
 import pathlib
 import shutil
@@ -15,6 +16,7 @@ UNTYPED = "def twice(number):\n    return 2 * number\n"
 OLD = "import os\n" + "".join(f"a{i}={i}\n" for i in range(20))
 MACRO = "#define TWICE(x) x * 2\n"
 NULL = "int one(void)\n{\n    int *none = 0;\n    return *none;\n}\n"
+CRAMPED = "int  one(void) { return 1; }\n"
 GOOD = {
     "src/a.c": "int one(void)\n{\n    return 1;\n}\n",
     "tools/a.py": "def twice(number: int) -> int:\n    return 2 * number\n",
@@ -25,7 +27,7 @@ GOOD = {
 }
 # the linter that must complain, the new file, its text
 BAD = [
-    ("clang-format", "tests/b.c", "int  one(void) { return 1; }\n"),
+    ("clang-format", "tests/b.c", CRAMPED),
     ("clang-tidy", "src/b.h", MACRO),
     ("clang-tidy", "tests/b.c", MACRO),
     ("flake8", "tests/b.py", "import os\n"),
@@ -68,10 +70,20 @@ def check_analyzer():
     check("analyzes_a_named_file", 1, found, more=["src/null.c"])
 
 
+def check_format():
+    """old.c is as badly formatted as the new file."""
+    write("src/new.c", CRAMPED)
+    check("formats_without_a_complaint", 0, "0 complaints", more=["--format"])
+    seen = [(root / name).read_text() for name in ("old.c", "src/new.c")]
+    suite.check("lint_formats_only_new_files", seen == [CRAMPED, GOOD["src/a.c"]], seen)
+    (root / "src/new.c").unlink()
+
+
 def main():
     git("init")
     write(".gitignore", "/build/\n")
     write("old.py", OLD)
+    write("old.c", CRAMPED)
     commit()
     git("tag", "release")
     write("old.py", OLD + "b=1\n")
@@ -98,6 +110,7 @@ def main():
     check("checks_a_new_file_in_a_shallow_clone", 1, "---- mypy\n", tree=part)
     shutil.rmtree(part / ".git")
     check("is_skipped_in_an_archive", 0, "lint: skipped", tree=part)
+    check_format()
     check_analyzer()
 
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """`make docs`: Doxygen has no warning, and the pages have the headers' functions and comments."""
+# packages: docs
 # build: plain
 import html
 import pathlib

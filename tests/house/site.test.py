@@ -5,6 +5,7 @@
     site.test.py --playground    with it
     site.test.py --pictures DIR  also saves screenshots
 """
+# packages: browser site docs
 # build: plain
 # timeout: 900
 import functools

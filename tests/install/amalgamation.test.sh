@@ -2,6 +2,7 @@
 # The core as one source (tools/amalgamate.py) compiles without warnings, for this machine and for
 # wasm32, and three of its lease machines elect an owner. TAP.
 # build: plain
+# packages: clang lld
 set -u
 parts=$TN_SOURCE_DIR/tests/install/core
 flags="-std=c17 -Wall -Wextra -Werror -I$TMPDIR"

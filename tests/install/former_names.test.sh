@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Source that uses the C names of release c710730 compiles, as C and as C++. Each former name is the
 # same field as the present one, and the structs keep the layout of release afc5a8d9. TAP.
+# packages: clang
 set -u
 cd "${TN_SOURCE_DIR:?}" || exit 1
 scratch=$(mktemp -d)

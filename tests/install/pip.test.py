@@ -3,6 +3,7 @@
 
 pip uses the machine's setuptools and no index, so the test needs no network.
 """
+# packages: wheel
 # build: plain
 # needs: tenure_shared bin/tenured bin/tenure
 import os

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """The commands of the tutorial, and of the guide to exporting data, print what the pages show."""
+# packages: jq
 # quiet
 import os
 import pathlib

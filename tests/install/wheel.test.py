@@ -3,6 +3,7 @@
 
 Usage: wheel.test.py [WHEEL]. Without WHEEL, tools/wheel.sh makes one from the build.
 """
+# packages: wheel
 # build: plain
 # needs: tenure_shared tenure_sim_shared
 import os

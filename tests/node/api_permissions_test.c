@@ -1,5 +1,6 @@
 /* What the permission file allows each certificate name, asked for over TLS. Certificates are made
  * by openssl, and the client is curl: what a person would use. */
+/* packages: openssl curl */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>

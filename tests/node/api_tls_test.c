@@ -1,6 +1,7 @@
 /* The client port over TLS: who shows a certificate of the right authority is served, and known by
  * the name in it; who shows none, or another's, is not. Certificates are made by openssl, and the
  * client is curl: what a person would use. */
+/* packages: openssl curl */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>

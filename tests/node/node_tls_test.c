@@ -1,4 +1,5 @@
 /* Members under TLS: both sides show a certificate, and what is wrong with one is said by name. */
+/* packages: openssl */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>

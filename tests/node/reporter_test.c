@@ -1,5 +1,6 @@
 /* A member's process is killed, and its reporter tells the others (reporter.h): with certificates,
  * with a cluster key, and with neither. No other program can say so. */
+/* packages: openssl */
 /* needs: bin/tenured */
 #define _GNU_SOURCE
 #include <setjmp.h>

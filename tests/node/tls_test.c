@@ -1,5 +1,6 @@
 /* Which certificates the two sides of a TLS connection accept, and which files a side can load. The
  * test passes the bytes between the two sessions directly, without sockets. */
+/* packages: openssl */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """The guides on keys, at a single server: watches, transactions, leases, and a trial on a copy."""
+# packages: etcd jq
 # timeout: 600
 import pathlib
 import shutil

@@ -6,6 +6,7 @@
 
     tests/scenarios/playground.test.py --picture      only writes docs/pictures/playground.png
 """
+# packages: browser playground
 import itertools
 import json
 import pathlib

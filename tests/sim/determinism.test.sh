@@ -3,6 +3,7 @@
 # timeout: 900
 # build: plain
 # needs: bin/tenure-sim
+# packages: clang
 set -eu
 cd "$TN_SOURCE_DIR"
 work=$(mktemp -d)
