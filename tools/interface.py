@@ -31,7 +31,7 @@ CXX = re.compile(r"^// C\+\+: (.*)\n", re.MULTILINE)
 # These constants change with each release.
 VERSION_NUMBER = re.compile(r"TN_VERSION_\w+|TN_FEATURE_LEVEL")
 # Only the library allocates these structs, so they may grow at their ends without an id.
-ALLOCATED = {"tn_pair"}
+ALLOCATED = {"tn_pair", "tn_holder", "tn_list"}
 
 
 def output_of(*command: str | pathlib.Path) -> str:

@@ -40,6 +40,7 @@
 #define TENURE_CLIENT_H
 
 #include <tenure/error.h>
+#include <tenure/sizes.h>
 #include <tenure/types.h>
 
 #ifdef __cplusplus
@@ -130,6 +131,27 @@ TN_EXPORT int tn_lock_fd(const struct tn_lock *lock);
  * TN_ERROR_UNKNOWN (no member has confirmed the release, so the lock may stay until it expires). */
 TN_EXPORT int tn_lock_close(struct tn_lock *lock, char *why, size_t why_size);
 
+/* A holder of a lock. Only the library allocates this struct, and a later release may append
+ * fields. */
+struct tn_holder {
+    const struct tn_holder *next; /* another holder of the name; NULL: this is the last */
+    const char *label;            /* followed by a zero byte; empty if it is not known */
+    size_t label_bytes;
+    uint64_t token;    /* its fencing token; 0: not known */
+    const char *table; /* NULL: the lock is durable */
+};
+
+/* Find the holders of `name`, as `tenure who` does: those of plain locks in each table, and then
+ * those of the durable lock. One free() of `*holder` frees them all.
+ *
+ * The result is a hint, and may be out of date at once: it gives no right to act. If the member
+ * that has granted a plain lock does not answer, its holder is reported with an empty label. If no
+ * member can tell whether the name is held, the error is TN_ERROR_TIMEOUT.
+ *
+ * Errors: TN_ERROR_NOT_FOUND (the name has no holder). */
+TN_EXPORT int tn_client_holder(struct tn_client *client, const char *name, tn_time timeout_ns,
+                               struct tn_holder **holder, char *why, size_t why_size);
+
 /* ---- Keys ---------------------------------------------------------------------------------- */
 
 /* A key and its value. Both are followed by a zero byte, which their lengths do not count. Only the
@@ -150,6 +172,19 @@ struct tn_pair {
 TN_EXPORT int tn_client_get(struct tn_client *client, const char *key, tn_time timeout_ns,
                             struct tn_pair **pair, char *why, size_t why_size);
 
+/* Only the library allocates this struct, and a later release may append fields. */
+struct tn_list {
+    const struct tn_pair *const *pairs; /* in the order of their keys' bytes */
+    size_t count;
+    int64_t revision; /* of the store. A watch from the next one misses no change */
+    bool has_more;    /* the limit has left out further keys */
+};
+
+/* Read the keys that begin with `prefix`, linearizably and at one revision. With a `limit` other
+ * than 0, read only the first so many. One free() of `*list` frees its pairs, too. */
+TN_EXPORT int tn_client_list(struct tn_client *client, const char *prefix, size_t limit,
+                             tn_time timeout_ns, struct tn_list **list, char *why, size_t why_size);
+
 /* Set a key, if its revision is `if_revision`. `revision` (may be NULL) gets its new revision. The
  * write is executed at most once.
  *
@@ -163,6 +198,33 @@ TN_EXPORT int tn_client_put(struct tn_client *client, const char *key, const voi
  * TN_ERROR_NOT_FOUND (the condition holds, but there is no such key). */
 TN_EXPORT int tn_client_delete(struct tn_client *client, const char *key, int64_t if_revision,
                                tn_time timeout_ns, char *why, size_t why_size);
+
+/* One change of tn_client_write(). Begin with zeros, which mean a put without a condition. */
+struct tn_write {
+    const char *key;
+    const void *value;
+    size_t value_bytes;
+    int64_t revision; /* with `is_conditional`: what the key must have, or TN_IF_MISSING */
+    bool is_conditional;
+    bool is_delete;       /* delete the key, if it exists */
+    bool ends_with_guard; /* the store deletes the key when the guard is released, or expires */
+    bool reserved[5];
+};
+
+/* Make all `count` changes at one revision, or none. `revision` (may be NULL) gets that revision.
+ * The write is executed at most once. It may name each key once. By default a server accepts 128
+ * changes and 128 conditions, of which a guard takes two.
+ *
+ * `guard` (may be NULL) is a durable lock. The store checks in the same transaction that this
+ * holder still has it, so a former holder can't write, however long it was paused. After a forced
+ * unlock the check fails at once, but keys that end with the guard stay until it is released or
+ * expires. A guarded write can't put a key below "NAME/", which would count as a waiter of the lock.
+ *
+ * Errors: as tn_client_put(), TN_ERROR_NOT_OWNER (the guard is no longer held, whether or not the
+ * conditions hold), TN_ERROR_OLD_LIBRARY (sizes.h). Too many changes are TN_ERROR_TOO_LARGE. */
+TN_SIZED int tn_client_write(struct tn_client *client, const struct tn_write *writes, size_t count,
+                             const struct tn_lock *guard, tn_time timeout_ns, int64_t *revision,
+                             char *why, size_t why_size);
 
 /* ---- Watches ------------------------------------------------------------------------------- */
 
@@ -209,8 +271,26 @@ TN_EXPORT int tn_watch_next(struct tn_watch *watch, tn_time timeout_ns,
  * close it. */
 TN_EXPORT int tn_watch_fd(const struct tn_watch *watch);
 
+/* Is the watch in touch with the cluster? It is if it has had changes or passed a check within
+ * twice the option `timeout`, and has not warned since. It is not before its first list is
+ * complete. Unread events delay the checks. This sends no request, and any thread may call it. */
+TN_EXPORT bool tn_watch_in_touch(const struct tn_watch *watch);
+
 /* End the watch, and free it. NULL does nothing. */
 TN_EXPORT void tn_watch_close(struct tn_watch *watch);
+
+/* ---- Sizes: the structs that may grow, and the functions that take them (sizes.h) ----------- */
+
+#define TN_CLIENT_STRUCTS(X) X(50, tn_write)
+
+static const struct tn_size tn_client_sizes[] = {TN_CLIENT_STRUCTS(TN_SIZE) TN_SIZES_END};
+#define TN_SIZES tn_client_sizes
+TN_SIZED_FUNCTION(int, client_write,
+                  (struct tn_client * client, const struct tn_write *writes, size_t count,
+                   const struct tn_lock *guard, tn_time timeout_ns, int64_t *revision, char *why,
+                   size_t why_size),
+                  (client, writes, count, guard, timeout_ns, revision, why, why_size))
+#undef TN_SIZES
 
 #ifdef __cplusplus
 }

@@ -37,6 +37,9 @@
 #define TN_KIND_TTL_NS (200 * TN_MILLISECOND)
 #define TN_KIND_QUEUE_NS (500 * TN_MILLISECOND)
 
+/* The label of that check's plain lock, which shows that it is no holder. */
+#define TN_KIND_LABEL "check of a durable lock"
+
 /* A durable client gives way after so many refusals in a row that show no other check, even if the
  * plain lock changes hands all the time, or its holder is unknown. It is no time, because a pause
  * of the members must not count. */

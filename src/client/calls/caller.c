@@ -297,7 +297,9 @@ static enum tn__answer_verdict attempt_request(void *context, struct tn__http *n
                : request->is_once    ? answer_deadline(sending)
                                      : deadline;
     node->is_once = request->is_once;
-    int result = exchange(node, request, deadline, &answer);
+    int result = request->perform != NULL
+                     ? request->perform(request->context, node, deadline, &answer)
+                     : exchange(node, request, deadline, &answer);
     node->is_once = false;
     enum tn__answer_verdict verdict = tn__verdict_of(result, answer.status, answer.json);
     if (result == TN_ERROR_TIMEOUT && answer.sent == 0) {

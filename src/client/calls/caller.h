@@ -144,6 +144,11 @@ struct tn__call_request {
     /* If `pairs` accepts the answer, the caller frees pairs->body, and the answer's JSON is an
      * empty object. May be NULL. */
     struct tn__pairs *pairs;
+    /* Not NULL: this function sends several requests to the endpoint in place of `path`. It ends
+     * as tn__call_endpoint() does, with the first failure or with an answer of its own. */
+    int (*perform)(const void *context, struct tn__http *node, tn_time deadline,
+                   struct tn__call_answer *answer);
+    const void *context;
 };
 
 /* Why a request has no answer. */

@@ -35,14 +35,21 @@ json_t *tn__json_encode(const char *bytes, size_t count)
     return encoded;
 }
 
-struct tn__json_bytes tn__json_decode(const json_t *object, const char *name)
+size_t tn__json_decode_into(const json_t *object, const char *name, char *bytes)
 {
     const char *text = tn__json_text(object, name, "");
-    size_t length = strlen(text);
-    struct tn__json_bytes bytes = {.at = calloc(1, length + 1)};
-    if (bytes.at != NULL && !tn__base64_decode(text, length, (uint8_t *)bytes.at, &bytes.count)) {
-        bytes.count = 0;
+    size_t count = 0;
+    if (!tn__base64_decode(text, strlen(text), (uint8_t *)bytes, &count)) {
+        count = 0;
     }
+    bytes[count] = '\0';
+    return count;
+}
+
+struct tn__json_bytes tn__json_decode(const json_t *object, const char *name)
+{
+    struct tn__json_bytes bytes = {.at = malloc(strlen(tn__json_text(object, name, "")) + 1)};
+    bytes.count = bytes.at != NULL ? tn__json_decode_into(object, name, bytes.at) : 0;
     return bytes;
 }
 

@@ -27,6 +27,9 @@ json_t *tn__json_encode(const char *bytes, size_t count);
 /* The bytes of a field of an answer; none if it is absent. */
 struct tn__json_bytes tn__json_decode(const json_t *object, const char *name);
 
+/* The same into `bytes`, which has room for the field's text and a zero. Returns their count. */
+size_t tn__json_decode_into(const json_t *object, const char *name, char *bytes);
+
 /* A 64-bit number of an answer; 0 if it is absent. */
 int64_t tn__json_integer(const json_t *object, const char *name);
 

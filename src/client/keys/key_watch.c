@@ -362,6 +362,11 @@ static bool find_result(struct tn__key_watch *watch, const struct tn__watch_acti
     }
 }
 
+static void publish_contact(struct tn__key_watch *watch)
+{
+    watch->in_touch_until = tn__watch_client_in_touch_until(&watch->client);
+}
+
 /* For the observer, all attempts to connect are one wait. */
 static void observe_connecting(bool was_connecting, bool is_connecting)
 {
@@ -380,6 +385,7 @@ static enum tn__key_watch_result run_actions(struct tn__key_watch *watch, json_t
         bool was_connecting = watch->client.state == TN_WATCH_CONNECTING;
         struct tn__watch_action action =
             tn__watch_client_step(&watch->client, &event, tn__clock_now());
+        publish_contact(watch);
         observe_connecting(was_connecting, action.kind == TN_WATCH_DO_CONNECT);
         warn(watch, action.warning);
         if (find_result(watch, &action, &result)) {
@@ -407,6 +413,14 @@ void tn__key_watch_start(struct tn__key_watch *watch, int64_t next, int64_t repo
                                               .timeout_ns = watch->caller->timeout,
                                               .next = next,
                                               .reported = reported};
+    publish_contact(watch);
+}
+
+void tn__key_watch_start_after_list(struct tn__key_watch *watch, int64_t revision, tn_time begun_at)
+{
+    tn__key_watch_start(watch, revision + 1, revision);
+    tn__watch_client_listed(&watch->client, begun_at);
+    publish_contact(watch);
 }
 
 enum tn__key_watch_result tn__key_watch_read(struct tn__key_watch *watch, json_t **message)
@@ -423,6 +437,7 @@ void tn__key_watch_disconnect(struct tn__key_watch *watch)
 {
     close_stream(watch);
     tn__watch_client_disconnected(&watch->client);
+    publish_contact(watch);
 }
 
 void tn__key_watch_explain_end(const struct tn__key_watch *watch, const json_t *result,

@@ -27,6 +27,7 @@ struct tn__key_watch {
     struct tn__http *node; /* of the stream; NULL: there is none */
     tn_time refresh_at;    /* of the next request for a fresh token; TN_TIME_NEVER: none */
     char why[TN_HTTP_WHY_BYTES];
+    _Atomic(tn_time) in_touch_until; /* a copy of the client's, which other threads may read */
 };
 
 enum tn__key_watch_result {
@@ -40,6 +41,10 @@ enum tn__key_watch_result {
 /* Begin at the revision `next`; 0: with the next change. `reported` is a revision that the store
  * has reported, or 0. There must be no stream. This does not connect. */
 void tn__key_watch_start(struct tn__key_watch *watch, int64_t next, int64_t reported);
+
+/* Begin after a list of the keys at `revision`, which a read from `begun_at` on has chosen. */
+void tn__key_watch_start_after_list(struct tn__key_watch *watch, int64_t revision,
+                                    tn_time begun_at);
 
 /* Wait for the next changes. The user releases `*message`, which may be NULL. The stream stays open
  * only after CHANGES. After each result but RESET, another read goes on where this one has ended.

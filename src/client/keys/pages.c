@@ -48,7 +48,9 @@ bool tn__page_try(struct tn__caller *caller, struct tn__page *page, struct tn__c
     struct tn__http *node = &caller->nodes[caller->current];
     int result = TN_ERROR_TOO_LARGE;
     while (result == TN_ERROR_TOO_LARGE && page->limit > 1) {
-        tn_time end = tn__http_share(tn__clock_now() + caller->timeout, caller->nodes_count);
+        tn_time end = tn__clock_now() + caller->timeout;
+        end = page->end != 0 && page->end < end ? page->end : end;
+        end = tn__http_share(end, caller->nodes_count);
         node->body_bytes_max = PAGE_BYTES_MAX;
         result =
             tn__call_endpoint(node, "POST", "/v3/kv/range", tn__page_request(page), end, answer);

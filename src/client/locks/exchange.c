@@ -98,16 +98,22 @@ bool tn__exchange_resume(struct tn__exchange *exchange, struct tn__http *node, c
     return tn__exchange_result(exchange, result);
 }
 
+void tn__lock_url(char url[TN_CALL_URL_BYTES], const char *prefix, const char *name,
+                  const char *table)
+{
+    (void)snprintf(url, TN_CALL_URL_BYTES, "%sname=", prefix);
+    (void)tn__http_encode(url, TN_CALL_URL_BYTES, name); /* each name fits */
+    if (table != NULL) {
+        size_t length = strlen(url);
+        (void)snprintf(url + length, TN_CALL_URL_BYTES - length, "&table=");
+        (void)tn__http_encode(url, TN_CALL_URL_BYTES, table);
+    }
+}
+
 bool tn__exchange_get(struct tn__exchange *exchange, const char *prefix, const char *table)
 {
     char url[TN_CALL_URL_BYTES];
-    (void)snprintf(url, sizeof(url), "%sname=", prefix);
-    (void)tn__http_encode(url, sizeof(url), exchange->keeper->name); /* each name fits */
-    if (table != NULL) {
-        size_t length = strlen(url);
-        (void)snprintf(url + length, sizeof(url) - length, "&table=");
-        (void)tn__http_encode(url, sizeof(url), table);
-    }
+    tn__lock_url(url, prefix, exchange->keeper->name, table);
     return tn__exchange_call(exchange, url, NULL);
 }
 

@@ -45,7 +45,11 @@ bool tn__exchange_call(struct tn__exchange *exchange, const char *path, json_t *
  * event's text is that of the exchange's own node. */
 bool tn__exchange_resume(struct tn__exchange *exchange, struct tn__http *node, const char *path);
 
-/* The same for a GET of `prefix`, followed by the lock's name, and by `table` unless it is NULL. */
+/* Write `prefix`, followed by the parameter `name`, and by `table` unless it is NULL. */
+void tn__lock_url(char url[TN_CALL_URL_BYTES], const char *prefix, const char *name,
+                  const char *table);
+
+/* As tn__exchange_call(), for a GET of such a URL with the lock's name. */
 bool tn__exchange_get(struct tn__exchange *exchange, const char *prefix, const char *table);
 
 /* Send a POST whose answer is a stream if its status is 200. Frees `body`. True: it has a

@@ -4,14 +4,12 @@
 #include "client/locks/exchange.h"
 #include "locks/lock_words.h"
 
-#define LABEL "check of a durable lock"
-
 /* Does this answer of /v1/who show a holder? An owner that has no client for the name may keep it
  * for itself, as with --want. */
 static bool shows_holder(const json_t *who)
 {
     const json_t *holder = json_object_get(who, "holder");
-    return holder != NULL ? strcmp(tn__json_text(holder, "label", ""), LABEL) != 0
+    return holder != NULL ? strcmp(tn__json_text(holder, "label", ""), TN_KIND_LABEL) != 0
                           : json_array_size(json_object_get(who, "missing")) == 0 &&
                                 tn__json_number(who, "waiting", 0) == 0;
 }
@@ -19,8 +17,8 @@ static bool shows_holder(const json_t *who)
 static bool try_plain_lock(struct tn__exchange *exchange)
 {
     json_t *body = json_pack("{s:s, s:s, s:o, s:I, s:I}", "name", exchange->keeper->name, "label",
-                             LABEL, "request_id", tn__exchange_request_id(exchange), "ttl_ms",
-                             (json_int_t)(TN_KIND_TTL_NS / TN_MILLISECOND), "wait_ms",
+                             TN_KIND_LABEL, "request_id", tn__exchange_request_id(exchange),
+                             "ttl_ms", (json_int_t)(TN_KIND_TTL_NS / TN_MILLISECOND), "wait_ms",
                              (json_int_t)(exchange->action->wait_ns / TN_MILLISECOND));
     if (body == NULL) { /* the name is not UTF-8, so no plain lock has it */
         exchange->event.kind = TN_LOCK_GOT_REFUSED;

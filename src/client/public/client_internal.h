@@ -14,6 +14,8 @@
 #include <tenure/client.h>
 
 #include "client/http/password_warning.h"
+#include "client/keys/write_guard.h"
+#include "client/keys/pages.h"
 #include "client/public/options.h"
 #include "locks/watch/watch_client.h"
 #include "os/thread.h"
@@ -97,6 +99,20 @@ void tn__channel_return(struct tn__channel *channel);
  * which is set only on success. Errors: those of tenure/client.h. */
 int tn__channel_request(struct tn__channel *channel, struct tn__call_request request,
                         tn_time timeout_ns, json_t **answer, struct tn__why why);
+
+/* The same on a channel of its own, whose waits tn_client_cancel() ends. */
+int tn__client_request(struct tn_client *client, struct tn__call_request request,
+                       tn_time timeout_ns, json_t **answer, struct tn__why why);
+
+/* Read a page, and make `page` the next one at the same revision. After the last, its limit is 0.
+ * The rest is as for tn__channel_request(). */
+int tn__channel_read_page(struct tn__channel *channel, struct tn__page *page, tn_time timeout_ns,
+                          json_t **answer, struct tn__why why);
+
+/* The guard of a durable lock, which is valid until its close. Errors: TN_ERROR_INVALID,
+ * TN_ERROR_CLOSED. */
+int tn__lock_write_guard(const struct tn_lock *lock, struct tn__write_guard *guard, int64_t *lease,
+                         struct tn__why why);
 
 /* Decode a pair of etcd's API into one block for free(). NULL: out of memory. */
 struct tn_pair *tn__pair_decode(const json_t *json);

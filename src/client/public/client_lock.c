@@ -41,6 +41,8 @@ struct tn_lock {
     struct tn__keeper keeper;
     int timer;
     uint64_t token;
+    int64_t lease; /* of a durable lock, and its key */
+    char key[TN_LOCK_NAME_BYTES_MAX + TN_DURABLE_SUFFIX_BYTES];
 
     pthread_mutex_t mutex; /* guards the next two, and the setting of the timer */
     tn_time held_until;
@@ -186,6 +188,23 @@ int tn_lock_fd(const struct tn_lock *lock)
     return lock != NULL ? lock->timer : -1;
 }
 
+int tn__lock_write_guard(const struct tn_lock *lock, struct tn__write_guard *guard, int64_t *lease,
+                         struct tn__why why)
+{
+    if (tn__client_is_inherited(lock->channel->client)) {
+        return tn__client_check(lock->channel->client, why);
+    }
+    if (!lock->keeper.options.is_durable) {
+        return tn__why_fail(why, TN_ERROR_INVALID,
+                            "the store can't check the plain lock \"%s\": take it with the option "
+                            "durable to guard a write",
+                            lock->keeper.name);
+    }
+    *guard = (struct tn__write_guard){.key = lock->key, .token = (int64_t)lock->token};
+    *lease = lock->lease;
+    return TN_OK;
+}
+
 /* ---- The wait -------------------------------------------------------------------------------- */
 
 static bool is_cancelled(void *context)
@@ -287,6 +306,11 @@ static int acquire(struct tn_lock *lock, tn_time timeout_ns, struct tn__why why)
         atomic_store(&client->checked_ttl, keeper->options.ttl_ns);
     }
     lock->token = keeper->client.token;
+    if (keeper->options.is_durable) {
+        lock->lease = keeper->client.lease;
+        size_t name_bytes = (size_t)snprintf(lock->key, sizeof(lock->key), "%s", keeper->name);
+        (void)tn__durable_suffix(lock->key + name_bytes, keeper->options.mode, lock->lease);
+    }
     (void)publish(lock);
     tn__channel_share(lock->channel);
     if (!begin_renewals(lock)) {

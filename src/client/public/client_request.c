@@ -27,6 +27,7 @@ static int error_of_refusal(const struct tn__call_answer *answer)
     case TN_REFUSED_COMPACTED:
         return TN_ERROR_COMPACTED;
     case TN_REFUSED_TOO_LARGE:
+    case TN_REFUSED_TOO_MANY_OPERATIONS:
         return TN_ERROR_TOO_LARGE;
     case TN_REFUSED_NO_SPACE:
     case TN_REFUSED_CORRUPT:
@@ -161,7 +162,7 @@ int tn__channel_request(struct tn__channel *channel, struct tn__call_request req
                         tn_time timeout_ns, json_t **answer, struct tn__why why)
 {
     struct outcome outcome = {0};
-    if (request.body == NULL) {
+    if (request.body == NULL && request.perform == NULL) {
         return tn__why_shortage(why, ENOMEM);
     }
     request.method = "POST";
@@ -174,6 +175,23 @@ int tn__channel_request(struct tn__channel *channel, struct tn__call_request req
     if (outcome.error == TN_ERROR_DENIED) {
         explain_denial(&channel->caller, request.end, &outcome);
     }
+    const char *advice = tn__reason_of(outcome.answer.json) == TN_REFUSED_TOO_MANY_OPERATIONS
+                             ? ". Split the write, or start all members with a higher --max-txn-ops"
+                             : "";
     json_decref(outcome.answer.json);
-    return tn__why_fail(why, outcome.error, "%s", outcome.text);
+    return tn__why_fail(why, outcome.error, "%s%s", outcome.text, advice);
+}
+
+int tn__client_request(struct tn_client *client, struct tn__call_request request,
+                       tn_time timeout_ns, json_t **answer, struct tn__why why)
+{
+    struct tn__channel *channel = tn__channel_take(client);
+    if (channel == NULL) {
+        json_decref(request.body);
+        return tn__why_shortage(why, ENOMEM);
+    }
+    tn__caller_set_wakes(&channel->caller, client->cancel, -1);
+    int error = tn__channel_request(channel, request, timeout_ns, answer, why);
+    tn__channel_return(channel);
+    return error;
 }

@@ -13,7 +13,6 @@
 #include <unistd.h>
 
 #include "client/keys/key_watch.h"
-#include "client/keys/pages.h"
 #include "client/public/client_internal.h"
 #include "os/clock.h"
 #include "os/thread.h"
@@ -74,33 +73,16 @@ static int deliver_items(struct tn_watch *watch, json_t *items)
     return json_array_size(items) > 0 ? deliver(watch, batch) : TN_OK;
 }
 
-static int read_range(struct tn_watch *watch, json_t *body, json_t **answer)
-{
-    const struct tn__call_request request = {.path = "/v3/kv/range", .body = body};
-    return tn__channel_request(watch->channel, request, TN_TIME_NEVER, answer, why_of(watch));
-}
-
-/* Deliver a page, and make `page` the next one. After the last, its limit is 0. */
 static int list_page(struct tn_watch *watch, struct tn__page *page)
 {
-    struct tn__call_answer answer = {0};
-    if (!tn__page_try(&watch->channel->caller, page, &answer)) {
-        int error = read_range(watch, tn__page_request(page), &answer.json);
-        if (error != TN_OK) {
-            return error;
-        }
-    }
-    json_t *pairs = json_object_get(answer.json, "kvs");
-    free(page->after.at);
-    page->after = tn__json_decode(json_array_get(pairs, json_array_size(pairs) - 1), "key");
-    page->limit = tn__json_flag(answer.json, "more") ? tn__page_next_limit(page, answer.json) : 0;
-    int error = page->after.at != NULL ? deliver_items(watch, pairs)
-                                       : tn__why_shortage(why_of(watch), ENOMEM);
-    json_decref(answer.json);
+    json_t *answer = NULL;
+    int error = tn__channel_read_page(watch->channel, page, TN_TIME_NEVER, &answer, why_of(watch));
+    error = error == TN_OK ? deliver_items(watch, json_object_get(answer, "kvs")) : error;
+    json_decref(answer);
     return error;
 }
 
-static int list_keys(struct tn_watch *watch, int64_t revision)
+static int list_keys(struct tn_watch *watch, int64_t revision, tn_time begun_at)
 {
     struct tn__page page = {
         .range = watch->stream.range, .revision = revision, .limit = TN_PAGE_PAIRS_FIRST};
@@ -109,10 +91,11 @@ static int list_keys(struct tn_watch *watch, int64_t revision)
         error = list_page(watch, &page);
     }
     free(page.after.at);
-    tn__key_watch_start(&watch->stream, revision + 1, revision);
-    return error != TN_OK
-               ? error
-               : deliver(watch, (struct batch){.kind = TN_WATCH_LIST_END, .revision = revision});
+    if (error != TN_OK) {
+        return error;
+    }
+    tn__key_watch_start_after_list(&watch->stream, revision, begun_at);
+    return deliver(watch, (struct batch){.kind = TN_WATCH_LIST_END, .revision = revision});
 }
 
 /* Errors: also TN_ERROR_CLOSED, if the stream has ended and may be opened again. */
@@ -135,13 +118,15 @@ static int deliver_changes(struct tn_watch *watch)
 static int follow(struct tn_watch *watch)
 {
     json_t *answer = NULL;
+    tn_time begun_at = tn__clock_now();
     json_t *count =
         tn__json_merge(json_pack("{s:b}", "count_only", 1), json_incref(watch->stream.range));
-    int error = read_range(watch, count, &answer);
+    const struct tn__call_request request = {.path = "/v3/kv/range", .body = count};
+    int error = tn__channel_request(watch->channel, request, TN_TIME_NEVER, &answer, why_of(watch));
     tn__channel_share(watch->channel);
     const struct tn__watch_client *state = &watch->stream.client;
     if (error == TN_OK && state->next == 0) {
-        error = list_keys(watch, tn__json_revision(answer));
+        error = list_keys(watch, tn__json_revision(answer), begun_at);
     } else if (error == TN_OK && state->reported == 0) {
         tn__key_watch_start(&watch->stream, state->next, tn__json_revision(answer));
     }
@@ -310,6 +295,13 @@ int tn_watch_next(struct tn_watch *watch, tn_time timeout_ns, const struct tn_wa
 int tn_watch_fd(const struct tn_watch *watch)
 {
     return watch != NULL ? watch->ready : -1;
+}
+
+bool tn_watch_in_touch(const struct tn_watch *watch)
+{
+    return watch != NULL &&
+           tn__client_check(watch->channel->client, (struct tn__why){0}) == TN_OK &&
+           tn__clock_now() < watch->stream.in_touch_until;
 }
 
 void tn_watch_close(struct tn_watch *watch)

@@ -259,6 +259,15 @@ void tn__client_options_free(struct tn__client_options *options)
 
 /* ---- A lock ---------------------------------------------------------------------------------- */
 
+bool tn__lock_name_accept(const char *name, struct tn__text *why)
+{
+    if (name == NULL || *name == '\0' || strlen(name) > TN_LOCK_NAME_BYTES_MAX || !is_utf8(name)) {
+        tn__text_add(why, "the name of a lock has 1 to %d bytes of UTF-8", TN_LOCK_NAME_BYTES_MAX);
+        return false;
+    }
+    return true;
+}
+
 bool tn__lock_options_read(struct tn__keeper_options *options, const char *name,
                            const char *const *list, struct tn__text *why)
 {
@@ -275,11 +284,7 @@ bool tn__lock_options_read(struct tn__keeper_options *options, const char *name,
     };
     bool is_shared = false;
     uint64_t limit = 0;
-    if (name == NULL || *name == '\0' || strlen(name) > TN_LOCK_NAME_BYTES_MAX || !is_utf8(name)) {
-        tn__text_add(why, "the name of a lock has 1 to %d bytes of UTF-8", TN_LOCK_NAME_BYTES_MAX);
-        return false;
-    }
-    if (!read_list(settings, COUNT, list, why) ||
+    if (!tn__lock_name_accept(name, why) || !read_list(settings, COUNT, list, why) ||
         !read_switch(&settings[DURABLE], &options->is_durable, why) ||
         !read_switch(&settings[SHARED], &is_shared, why) ||
         !read_number(&settings[LIMIT], 1, TN_DURABLE_LIMIT_MAX, &limit, why) ||

@@ -21,6 +21,9 @@ int tn__client_options_read(struct tn__client_options *options, const char *cons
                             struct tn__text *why);
 void tn__client_options_free(struct tn__client_options *options);
 
+/* Is `name`, which may be NULL, the name of a lock? */
+bool tn__lock_name_accept(const char *name, struct tn__text *why);
+
 /* Check a lock's name, and read its options, whose texts then point into `list`. */
 bool tn__lock_options_read(struct tn__keeper_options *options, const char *name,
                            const char *const *list, struct tn__text *why);

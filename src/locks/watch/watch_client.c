@@ -12,8 +12,19 @@
 static void mark_watch_current(struct tn__watch_client *watch)
 {
     watch->contact = TN_WATCH_IN_TOUCH;
+    watch->proven_until = watch->check_at + watch->timeout_ns;
     watch->failures = watch->replacements = 0;
     watch->overdue_at = 0;
+}
+
+void tn__watch_client_listed(struct tn__watch_client *watch, tn_time begun_at)
+{
+    watch->proven_until = begun_at + watch->silence_ns + watch->timeout_ns;
+}
+
+tn_time tn__watch_client_in_touch_until(const struct tn__watch_client *watch)
+{
+    return watch->contact != TN_WATCH_OUT_OF_TOUCH ? watch->proven_until : 0;
 }
 
 static struct tn__watch_action reset_watch(struct tn__watch_client *watch,

@@ -145,6 +145,7 @@ struct tn__watch_client {
 
     enum tn__watch_state state;
     enum tn__watch_contact contact;
+    tn_time proven_until;  /* the latest end of the check that follows the last proof of contact */
     uint32_t failures;     /* streams that were left since the watch last was current */
     uint32_t replacements; /* those among them that were overdue */
     bool is_balanced;      /* one endpoint has led to two members of tenure */
@@ -169,6 +170,12 @@ struct tn__watch_client {
 
 struct tn__watch_action tn__watch_client_step(struct tn__watch_client *watch,
                                               const struct tn__watch_event *event, tn_time now);
+
+/* The host has read all keys at the revision before `next`, by a read that began at `begun_at`. */
+void tn__watch_client_listed(struct tn__watch_client *watch, tn_time begun_at);
+
+/* Until when the watch counts as in touch, unless it gets further events; 0: it is not. */
+tn_time tn__watch_client_in_touch_until(const struct tn__watch_client *watch);
 
 /* The host has closed the stream between two actions. The next event is RESUME. */
 void tn__watch_client_disconnected(struct tn__watch_client *watch);

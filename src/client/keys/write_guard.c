@@ -1,33 +1,33 @@
-/* See guard.h. */
-#include "client/keys/guard.h"
+/* See write_guard.h. */
+#include "client/keys/write_guard.h"
 
 #include <string.h>
 
 #include "locks/durable_queue.h"
 
-json_t *tn__guard_compares(const struct tn__guard *guard)
+json_t *tn__write_guard_compares(const struct tn__write_guard *guard)
 {
     size_t bytes = strlen(guard->key);
-    return json_pack("[{s:o, s:s, s:s, s:I}, {s:o, s:s, s:s, s:i}]", "key",
-                     tn__json_encode(guard->key, bytes), "target", "CREATE", "result", "EQUAL",
-                     "create_revision", (json_int_t)guard->token, "key",
-                     tn__json_encode(guard->key, bytes), "target", "VERSION", "result", "EQUAL",
-                     "version", 1);
+    return json_pack(
+        "[{s:o, s:s, s:s, s:I}, {s:o, s:s, s:s, s:i}]", "key", tn__json_encode(guard->key, bytes),
+        "target", "CREATE", "result", "EQUAL", "create_revision", (json_int_t)guard->token, "key",
+        tn__json_encode(guard->key, bytes), "target", "VERSION", "result", "EQUAL", "version", 1);
 }
 
-bool tn__guard_has_in_queue(const struct tn__guard *guard, const char *key, size_t key_bytes)
+bool tn__write_guard_has_in_queue(const struct tn__write_guard *guard, const char *key,
+                                  size_t key_bytes)
 {
     size_t prefix_bytes = tn__durable_name_bytes(guard->key, strlen(guard->key)) + 1;
     return key_bytes >= prefix_bytes && memcmp(key, guard->key, prefix_bytes) == 0;
 }
 
-json_t *tn__guard_read(const struct tn__guard *guard)
+json_t *tn__write_guard_read(const struct tn__write_guard *guard)
 {
     return json_pack("{s:o}", "request_range",
                      tn__json_range(guard->key, strlen(guard->key), false));
 }
 
-const char *tn__guard_loss(const struct tn__guard *guard, const json_t *response)
+const char *tn__write_guard_loss(const struct tn__write_guard *guard, const json_t *response)
 {
     const json_t *pairs = json_object_get(json_object_get(response, "response_range"), "kvs");
     const json_t *pair = json_array_get(pairs, 0);

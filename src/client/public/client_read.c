@@ -1,0 +1,259 @@
+/* Get and list: see tenure/client.h. */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <stdalign.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/numbers.h"
+#include "client/public/client_internal.h"
+#include "os/clock.h"
+
+/* Parsed JSON needs ten times the memory of small pairs. So a page of a list has at most this share
+ * of its pairs, unless it is short anyway. */
+#define LIST_PAGES_MIN 32
+#define LIST_PAGE_PAIRS_SHORT 1000
+
+/* ---- Pairs ----------------------------------------------------------------------------------- */
+
+/* A *record* is a struct tn_pair, its value and its key. It ends where the next one may begin. */
+static size_t record_bytes(size_t value_bytes, size_t key_bytes)
+{
+    size_t bytes = sizeof(struct tn_pair) + value_bytes + 1 + key_bytes + 1;
+    return (bytes + alignof(struct tn_pair) - 1) / alignof(struct tn_pair) *
+           alignof(struct tn_pair);
+}
+
+static size_t record_bytes_max(const json_t *json)
+{
+    return record_bytes(strlen(tn__json_text(json, "value", "")),
+                        strlen(tn__json_text(json, "key", "")));
+}
+
+/* Set the pointers of a record that is new, or has moved. */
+static void link_record(struct tn_pair *pair)
+{
+    pair->value = (const char *)(pair + 1);
+    pair->key = pair->value + pair->value_bytes + 1;
+}
+
+static void decode_record(const json_t *json, struct tn_pair *pair)
+{
+    char *bytes = (char *)(pair + 1);
+    pair->value_bytes = tn__json_decode_into(json, "value", bytes);
+    pair->key_bytes = tn__json_decode_into(json, "key", bytes + pair->value_bytes + 1);
+    pair->revision = tn__json_integer(json, "mod_revision");
+    link_record(pair);
+}
+
+struct tn_pair *tn__pair_decode(const json_t *json)
+{
+    struct tn_pair *pair = malloc(record_bytes_max(json));
+    if (pair != NULL) {
+        decode_record(json, pair);
+    }
+    return pair;
+}
+
+int tn_client_get(struct tn_client *client, const char *key, tn_time timeout_ns,
+                  struct tn_pair **pair, char *why, size_t why_size)
+{
+    struct tn__why reason = tn__why_begin(why, why_size);
+    if (pair == NULL) {
+        return tn__why_fail(reason, TN_ERROR_INVALID, "the pointer for the pair is NULL");
+    }
+    *pair = NULL;
+    if (key == NULL || *key == '\0') {
+        return tn__why_fail(reason, TN_ERROR_INVALID, "the key is empty or NULL");
+    }
+    int error = tn__client_check(client, reason);
+    if (error != TN_OK) {
+        return error;
+    }
+    json_t *answer = NULL;
+    const struct tn__call_request request = {.path = "/v3/kv/range",
+                                             .body = tn__json_range(key, strlen(key), false)};
+    error = tn__client_request(client, request, timeout_ns, &answer, reason);
+    const json_t *found = json_array_get(json_object_get(answer, "kvs"), 0);
+    if (found != NULL) {
+        *pair = tn__pair_decode(found);
+        error = *pair != NULL ? TN_OK : tn__why_shortage(reason, ENOMEM);
+    } else if (error == TN_OK) {
+        error = tn__why_fail(reason, TN_ERROR_NOT_FOUND, "there is no key \"%s\"", key);
+    }
+    json_decref(answer);
+    return error;
+}
+
+/* ---- Pages ----------------------------------------------------------------------------------- */
+
+/* The time limit of a request that must end at `end`. It is never 0, which would allow a round. */
+static tn_time time_left(tn_time end)
+{
+    tn_time now = tn__clock_now();
+    return end == TN_TIME_NEVER ? TN_TIME_NEVER : end > now ? end - now : 1;
+}
+
+int tn__channel_read_page(struct tn__channel *channel, struct tn__page *page, tn_time timeout_ns,
+                          json_t **answer, struct tn__why why)
+{
+    struct tn__call_answer got = {0};
+    page->end = timeout_ns != 0 ? tn__client_deadline(timeout_ns) : 0;
+    if (!tn__page_try(&channel->caller, page, &got)) {
+        const struct tn__call_request request = {.path = "/v3/kv/range",
+                                                 .body = tn__page_request(page)};
+        tn_time left_ns = timeout_ns != 0 ? time_left(page->end) : 0;
+        int error = tn__channel_request(channel, request, left_ns, &got.json, why);
+        if (error != TN_OK) {
+            return error;
+        }
+    }
+    const json_t *pairs = json_object_get(got.json, "kvs");
+    free(page->after.at);
+    page->after = tn__json_decode(json_array_get(pairs, json_array_size(pairs) - 1), "key");
+    if (page->after.at == NULL) {
+        json_decref(got.json);
+        return tn__why_shortage(why, ENOMEM);
+    }
+    page->revision = page->revision != 0 ? page->revision : tn__json_revision(got.json);
+    page->limit = tn__json_flag(got.json, "more") ? tn__page_next_limit(page, got.json) : 0;
+    *answer = got.json;
+    return TN_OK;
+}
+
+/* ---- Lists ----------------------------------------------------------------------------------- */
+
+/* One block has the struct tn_list, the records, and in the end the pointers to them. */
+struct listing {
+    struct tn_list *list;
+    size_t bytes;
+    size_t capacity;
+};
+
+/* The address of `bytes` more at the block's end. NULL: out of memory. */
+static void *reserve(struct listing *listing, size_t bytes)
+{
+    if (listing->bytes + bytes > listing->capacity) {
+        size_t capacity = listing->bytes + listing->bytes / 4 + bytes;
+        struct tn_list *list = realloc(listing->list, capacity);
+        if (list == NULL) {
+            return NULL;
+        }
+        listing->list = list;
+        listing->capacity = capacity;
+    }
+    return (char *)listing->list + listing->bytes;
+}
+
+static bool append_records(struct listing *listing, const json_t *pairs)
+{
+    for (size_t i = 0; i < json_array_size(pairs); i++) {
+        struct tn_pair *pair = reserve(listing, record_bytes_max(json_array_get(pairs, i)));
+        if (pair == NULL) {
+            return false;
+        }
+        decode_record(json_array_get(pairs, i), pair);
+        listing->bytes += record_bytes(pair->value_bytes, pair->key_bytes);
+        listing->list->count++;
+    }
+    return true;
+}
+
+static bool append_pointers(struct listing *listing)
+{
+    size_t count = listing->list->count;
+    struct tn_list *list = realloc(listing->list, listing->bytes + count * sizeof(void *));
+    if (list == NULL) {
+        return false;
+    }
+    const struct tn_pair **pointers = (void *)((char *)list + listing->bytes);
+    char *record = (char *)(list + 1);
+    for (size_t i = 0; i < count; i++) {
+        struct tn_pair *pair = (void *)record;
+        link_record(pair);
+        pointers[i] = pair;
+        record += record_bytes(pair->value_bytes, pair->key_bytes);
+    }
+    list->pairs = pointers;
+    listing->list = list;
+    return true;
+}
+
+/* `end` 0: each page gets one round. */
+static int read_list(struct tn__channel *channel, json_t *range, size_t limit, tn_time end,
+                     struct listing *listing, struct tn__why why)
+{
+    struct tn__page page = {.range = range, .limit = TN_PAGE_PAIRS_FIRST};
+    size_t page_pairs_max = LIST_PAGE_PAIRS_SHORT;
+    int error = TN_OK;
+    listing->bytes = sizeof(*listing->list);
+    *listing->list = (struct tn_list){0};
+    while (error == TN_OK && page.limit > 0 && listing->list->count < limit) {
+        json_t *answer = NULL;
+        size_t wanted = tn__smaller(limit - listing->list->count, page_pairs_max);
+        page.limit = (json_int_t)tn__smaller((uint64_t)page.limit, wanted);
+        error = tn__channel_read_page(channel, &page, end != 0 ? time_left(end) : 0, &answer, why);
+        if (error == TN_OK && !append_records(listing, json_object_get(answer, "kvs"))) {
+            error = tn__why_shortage(why, ENOMEM);
+        }
+        size_t total = tn__smaller((uint64_t)tn__json_integer(answer, "count"), limit);
+        page_pairs_max = tn__larger(page_pairs_max, total / LIST_PAGES_MIN);
+        json_decref(answer);
+    }
+    free(page.after.at);
+    listing->list->revision = page.revision;
+    listing->list->has_more = page.limit > 0;
+    return error != TN_OK || append_pointers(listing) ? error : tn__why_shortage(why, ENOMEM);
+}
+
+/* A compaction may remove the list's revision between two pages. Then the list begins anew. */
+static int read_whole_list(struct tn__channel *channel, json_t *range, size_t limit,
+                           tn_time timeout_ns, struct listing *listing, struct tn__why why)
+{
+    tn_time end = tn__client_deadline(timeout_ns != 0 ? timeout_ns : channel->caller.timeout);
+    do {
+        int error = read_list(channel, range, limit, timeout_ns != 0 ? end : 0, listing, why);
+        if (error != TN_ERROR_COMPACTED) {
+            return error;
+        }
+        why = tn__why_begin(why.text, why.size);
+    } while (tn__clock_now() < end);
+    return tn__why_fail(why, TN_ERROR_TIMEOUT,
+                        "the store was compacted while the keys were read: list them again");
+}
+
+int tn_client_list(struct tn_client *client, const char *prefix, size_t limit, tn_time timeout_ns,
+                   struct tn_list **list, char *why, size_t why_size)
+{
+    struct tn__why reason = tn__why_begin(why, why_size);
+    if (list == NULL) {
+        return tn__why_fail(reason, TN_ERROR_INVALID, "the pointer for the list is NULL");
+    }
+    *list = NULL;
+    if (prefix == NULL) {
+        return tn__why_fail(reason, TN_ERROR_INVALID, "the prefix is NULL: \"\" lists all keys");
+    }
+    int error = tn__client_check(client, reason);
+    if (error != TN_OK) {
+        return error;
+    }
+    struct listing listing = {0};
+    json_t *range = tn__json_range(prefix, strlen(prefix), true);
+    bool has_memory = range != NULL && reserve(&listing, sizeof(*listing.list)) != NULL;
+    struct tn__channel *channel = has_memory ? tn__channel_take(client) : NULL;
+    if (channel != NULL) {
+        tn__caller_set_wakes(&channel->caller, client->cancel, -1);
+        error = read_whole_list(channel, range, limit != 0 ? limit : SIZE_MAX, timeout_ns, &listing,
+                                reason);
+        tn__channel_return(channel);
+    } else {
+        error = tn__why_shortage(reason, ENOMEM);
+    }
+    json_decref(range);
+    if (error != TN_OK) {
+        free(listing.list);
+        return error;
+    }
+    *list = listing.list;
+    return TN_OK;
+}
