@@ -480,7 +480,7 @@ static void fill_result(struct tn__simulation *simulation, struct tn__simulation
     result->simulated_ns = simulation->world->now;
     result->tenures = all_tenures(simulation);
     for (uint32_t g = 0; g < simulation->swarm.world.groups_count; g++) {
-        result->committed += tn__log_judge_committed(simulation->logs, g);
+        result->committed += tn__log_judge_slots_count(simulation->logs, g);
     }
     result->counts = simulation->world->counts;
     result->jobs = tn__jobs_counts(simulation->jobs);

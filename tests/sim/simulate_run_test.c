@@ -161,6 +161,26 @@ static void Logs_are_run_and_counted_in_the_same_way(void **state)
     assert_non_null(strstr(output, "ACCEPTED"));
 }
 
+/* The number after `"key":` in the last line. */
+static uint64_t total_of(const char *key)
+{
+    char quoted[32];
+    snprintf(quoted, sizeof(quoted), "\"%s\":", key);
+    const char *last = strstr(output, "{\"hash\":\"");
+    assert_non_null(last);
+    const char *found = strstr(last, quoted);
+    assert_non_null(found);
+    return strtoull(found + strlen(quoted), NULL, 10);
+}
+
+/* A recovery skips billions of slot numbers. A real slot takes several events. */
+static void Slots_that_a_recovery_skips_are_not_counted(void **state)
+{
+    (void)state;
+    assert_int_equal(run("--workload recovery --seeds 4 --quiet --json"), 0);
+    assert_in_range(total_of("committed"), 1, total_of("events"));
+}
+
 static void Allowances_are_counted_in_the_table_and_in_the_object(void **state)
 {
     (void)state;
@@ -219,6 +239,7 @@ int main(void)
         cmocka_unit_test(Seconds_and_nodes_bound_the_run_and_threads_do_not_change_it),
         cmocka_unit_test(The_trace_prints_what_happens),
         cmocka_unit_test(Logs_are_run_and_counted_in_the_same_way),
+        cmocka_unit_test(Slots_that_a_recovery_skips_are_not_counted),
         cmocka_unit_test(Allowances_are_counted_in_the_table_and_in_the_object),
         cmocka_unit_test(A_campaign_that_is_ended_prints_its_totals),
         cmocka_unit_test(Wrong_arguments_end_with_2_and_name_themselves),

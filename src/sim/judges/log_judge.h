@@ -111,5 +111,7 @@ bool tn__log_judge_is_newest(const struct tn__log_judge *judge, const struct tn_
 
 /* The highest slot that anybody committed. */
 uint64_t tn__log_judge_committed(const struct tn__log_judge *judge, uint32_t group);
+/* How many slots up to that one have a value. A recovery skips slot numbers (G4). */
+uint64_t tn__log_judge_slots_count(const struct tn__log_judge *judge, uint32_t group);
 
 #endif

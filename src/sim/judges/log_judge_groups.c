@@ -80,6 +80,16 @@ static uint64_t index_of(const struct tn__judged_group *group, uint64_t slot)
     return index;
 }
 
+uint64_t tn__log_judge_slots_count(const struct tn__log_judge *judge, uint32_t group)
+{
+    const struct tn__judged_group *judged = &judge->groups[group];
+    uint64_t count = judged->replayed;
+    for (uint32_t i = 0; i < judged->skips_count && judged->skips[i].to <= judged->replayed; i++) {
+        count -= judged->skips[i].to - judged->skips[i].after;
+    }
+    return count;
+}
+
 uint64_t tn__judged_next_slot(const struct tn__judged_group *group, uint64_t slot)
 {
     for (uint32_t i = 0; i < group->skips_count; i++) {
