@@ -37,9 +37,11 @@ _tenure() {
     lease | quota) options+=" --leases-of" ;;
     du) options+=" --limit --delimiter" ;;
     get) options+=" --prefix --rev --limit --keys-only --serializable" ;;
-    put) options+=" --lease" ;;
-    del | role) options+=" --prefix" ;;
-    watch) options+=" --prefix --rev --duration" ;;
+    put) options+=" --lease --guard" ;;
+    del) options+=" --prefix --guard" ;;
+    txn) options+=" --guard" ;;
+    role) options+=" --prefix" ;;
+    watch) options+=" --prefix --list --rev --duration" ;;
     history) options+=" --prefix --rev" ;;
     rollback) options+=" --prefix --rev --until --leased --yes" ;;
     bench) options+=" --clients --connections --watchers --factor --rate --count --key-size --value-size --duration" ;;

@@ -51,6 +51,8 @@
 #include <tenure/limits.h>
 #include <tenure/types.h>
 
+#include "locks/durable_queue.h"
+
 #define TN_GUARD_ENDPOINT_BYTES 288
 
 /* G3: the default of --linger, and its bound after tn__guard_limit_linger(). */
@@ -72,10 +74,12 @@ struct tn__guard {
     bool shares_group; /* G6 */
 };
 
-/* What the command finds in its environment, as TENURE_LOCK_TOKEN, _LEASE, _ENDPOINT, _TABLE. */
+/* What the command finds in its environment, as TENURE_LOCK_TOKEN, _LEASE, _KEY, _ENDPOINT and
+ * _TABLE. */
 struct tn__guard_lease {
     uint64_t token;    /* 0: none is offered; the variable is empty then */
-    int64_t key_lease; /* of a plain lock's key in the durable queue; 0: likewise */
+    int64_t key_lease; /* of the lock's key in the durable queue; 0: likewise */
+    char key_suffix[TN_DURABLE_SUFFIX_BYTES]; /* follows TENURE_LOCK_NAME; "": a plain lock */
     char endpoint[TN_GUARD_ENDPOINT_BYTES];
     char table[TN_NAME_BYTES_MAX + 1];
     bool has_former_names; /* also as TENURE_TOKEN and TENURE_ENDPOINT */

@@ -108,6 +108,14 @@ static void set_variables(const struct tn__guard_lease *lease)
         snprintf(key_lease, sizeof(key_lease), "%lld", (long long)lease->key_lease);
     }
     setenv("TENURE_LOCK_LEASE", key_lease, 1);
+    const char *name = getenv("TENURE_LOCK_NAME"); /* it is too long for an order */
+    if (name != NULL && lease->key_suffix[0] != '\0') {
+        char key[TN_LOCK_NAME_BYTES_MAX + TN_DURABLE_SUFFIX_BYTES];
+        snprintf(key, sizeof(key), "%s%s", name, lease->key_suffix);
+        setenv("TENURE_LOCK_KEY", key, 1);
+    } else {
+        unsetenv("TENURE_LOCK_KEY"); /* an outer lock's key does not belong to this token */
+    }
     setenv("TENURE_LOCK_TOKEN", token, 1);
     setenv("TENURE_LOCK_ENDPOINT", lease->endpoint, 1);
     setenv("TENURE_LOCK_TABLE", lease->table, 1);

@@ -23,6 +23,7 @@
 /* Statuses of `tenure` beyond those of every program. */
 #define TN_TOOL_LOCKED 3
 #define TN_TOOL_LOST 4
+#define TN_TOOL_NOT_OWNER 5 /* the guard of a write has failed */
 #define TN_TOOL_TIMEOUT 124
 
 enum tn__tool_command {

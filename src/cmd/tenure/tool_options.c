@@ -31,6 +31,10 @@
 #define STORE_STATUSES(three)                                                                      \
     "Status: 0 done, 1 failed, 2 wrong usage, 3 " three ", 124 time limit\npassed.\n"
 
+#define WRITE_STATUSES(three)                                                                      \
+    "Status: 0 done, 1 failed, 2 wrong usage, 3 " three ",\n5 the lock of --guard is no longer "   \
+    "held, 124 time limit passed.\n"
+
 enum { LOCKS, KEYS, SPACE, CLUSTER, ACCESS, BACKUPS, DIAGNOSIS, GROUPS_COUNT };
 
 static const char *const group_table[GROUPS_COUNT + 1] = {
@@ -250,7 +254,7 @@ static const struct tn__flags_command command_table[] = {
                      .example = "tenure put /app/limit 100",
                      .arguments_min = 2,
                      .arguments_max = 2,
-                     .epilogue = "With - the value is read from standard input.\n" STORE_STATUSES(
+                     .epilogue = "With - the value is read from standard input.\n" WRITE_STATUSES(
                          "no such key or lease")},
     [TN_TOOL_DEL] = {.name = "del",
                      .arguments = "KEY",
@@ -259,7 +263,7 @@ static const struct tn__flags_command command_table[] = {
                      .example = "tenure del --prefix /app/cache/",
                      .arguments_min = 1,
                      .arguments_max = 1,
-                     .epilogue = STORE_STATUSES("no such key or lease")},
+                     .epilogue = WRITE_STATUSES("no such key or lease")},
     [TN_TOOL_WATCH] = {.name = "watch",
                        .arguments = "KEY",
                        .help = "print each change of a key",
@@ -267,8 +271,10 @@ static const struct tn__flags_command command_table[] = {
                        .example = "tenure watch --prefix /app/",
                        .arguments_min = 1,
                        .arguments_max = 1,
-                       .epilogue = "Changes of locks: tenure locks --watch\n" STORE_STATUSES(
-                           "no such key or lease")},
+                       .epilogue = "A list stands between the lines list-begin and list-end, and "
+                                   "replaces all that\nwas printed before it. "
+                                   "Changes of locks: tenure locks --watch\n" STORE_STATUSES(
+                                       "no such key or lease")},
     [TN_TOOL_HISTORY] =
         {.name = "history",
          .arguments = "KEY",
@@ -293,23 +299,23 @@ static const struct tn__flags_command command_table[] = {
              "Keys that were created since are deleted. It shows the changes and asks first.\n"
              "It is not atomic. Keys that change meanwhile are skipped.\n" STORE_STATUSES(
                  "keys were skipped")},
-    [TN_TOOL_TXN] =
-        {.name = "txn",
-         .arguments = "",
-         .help = "change several keys at once, if conditions hold",
-         .group = KEYS,
-         .example = "printf 'if missing /owner\\nput /owner me\\n' | tenure txn",
-         .epilogue = "The steps are read from standard input, one a line:\n"
-                     "  if missing KEY\n"
-                     "  if value|version|create|mod|lease KEY =|!=|<|> VALUE\n"
-                     "  get KEY [--prefix]\n"
-                     "  put KEY VALUE [--lease ID]\n"
-                     "  del KEY [--prefix]\n"
-                     "  else\n"
-                     "Steps behind else are done if a condition does not hold.\n"
-                     "Values compare as bytes, not as numbers: 9 > 10.\n"
-                     "# begins a comment, but not in the place of a key or value.\n" STORE_STATUSES(
-                         "a condition did not hold")},
+    [TN_TOOL_TXN] = {.name = "txn",
+                     .arguments = "",
+                     .help = "change several keys at once, if conditions hold",
+                     .group = KEYS,
+                     .example = "printf 'if missing /owner\\nput /owner me\\n' | tenure txn",
+                     .epilogue = "The steps are read from standard input, one a line:\n"
+                                 "  if missing KEY\n"
+                                 "  if value|version|create|mod|lease KEY =|!=|<|> VALUE\n"
+                                 "  get KEY [--prefix]\n"
+                                 "  put KEY VALUE [--lease ID]\n"
+                                 "  del KEY [--prefix]\n"
+                                 "  else\n"
+                                 "Steps behind else are done if a condition does not hold.\n"
+                                 "Values compare as bytes, not as numbers: 9 > 10.\n"
+                                 "# begins a comment, but not in the place of a key or value.\n"
+                                 "--guard covers the steps behind else too, and counts as two "
+                                 "operations.\n" WRITE_STATUSES("a condition did not hold")},
     [TN_TOOL_LEASE] =
         {.name = "lease",
          .arguments = "grant DURATION | revoke|keep-alive|ttl ID | list",
@@ -564,6 +570,10 @@ static const struct tn__flag option_table[] = {
             "get: the state at this revision. watch: begin with\nthis revision [the next change]",
             .argument = "REVISION", .most = INT64_MAX,
             .commands = ON(TN_TOOL_GET) | ON(TN_TOOL_WATCH)),
+    TN_FLAG(
+        SWITCH, "list",
+        "first print the present keys. List them anew if\nchanges are lost, as after a compaction",
+        .commands = ON(TN_TOOL_WATCH)),
     TN_FLAG(NUMBER, "rev", "begin with this revision [the oldest]", .argument = "REVISION",
             .most = INT64_MAX, .commands = ON(TN_TOOL_HISTORY)),
     TN_FLAG(NUMBER, "rev", "the revision to go back to", .argument = "REVISION", .least = 1,
@@ -588,6 +598,10 @@ static const struct tn__flag option_table[] = {
             .commands = ON(TN_TOOL_GET)),
     TN_FLAG(TEXT, "lease", "delete the key when this lease ends", .argument = "ID",
             .commands = ON(TN_TOOL_PUT)),
+    TN_FLAG(SWITCH, "guard",
+            "under tenure lock --durable: write only if the\nstore finds that lock still held, "
+            "else status 5",
+            .commands = ON(TN_TOOL_PUT) | ON(TN_TOOL_DEL) | ON(TN_TOOL_TXN)),
     TN_FLAG(NUMBER, "clients", "clients, each with one request at a time", .fallback = "1",
             .least = 1, .most = 1024, .commands = ON(TN_TOOL_BENCH)),
     TN_FLAG(NUMBER, "connections", "connections that the clients share [one for each]", .least = 1,

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cmd/tenure/calls/tool_store.h"
+#include "cmd/tenure/keys/tool_guarded.h"
 
 /* Scripts get the bytes of the value and nothing else. On a terminal the value is shown without the
  * characters that command it, and ends its line. */
@@ -113,7 +113,7 @@ int tn__tool_put(struct tn__tool *tool)
     if (!typed) {
         free(value.at);
     }
-    int status = tn__tool_change(tool, "/v3/kv/put", request, &answer);
+    int status = tn__tool_write(tool, TN_TOOL_WRITE_PUT, request, &answer);
     if (status == TN_CMD_DONE && tool->json) {
         tn__tool_print(json_incref(answer.json));
     }
@@ -125,8 +125,8 @@ int tn__tool_del(struct tn__tool *tool)
 {
     const char *key = tool->options.arguments[0];
     struct tn__call_answer answer;
-    int status = tn__tool_change(
-        tool, "/v3/kv/deleterange",
+    int status = tn__tool_write(
+        tool, TN_TOOL_WRITE_DEL,
         tn__json_range(key, strlen(key), tn__flag_switch(&tool->options, "prefix")), &answer);
     if (status != TN_CMD_DONE) {
         return status;

@@ -22,7 +22,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/tenure/calls/tool_store.h"
+#include "cmd/tenure/keys/tool_guarded.h"
 #include "etcd/types.h"
 
 #define WORDS_MAX 6
@@ -370,7 +370,7 @@ int tn__tool_txn(struct tn__tool *tool)
     if (request == NULL) {
         return TN_CMD_USAGE;
     }
-    int status = tn__tool_change(tool, "/v3/kv/txn", request, &answer);
+    int status = tn__tool_write(tool, TN_TOOL_WRITE_TXN, request, &answer);
     if (status != TN_CMD_DONE) {
         return status;
     }

@@ -1,12 +1,23 @@
-/* watch: print the changes of keys, from a revision on. */
+/* watch: print the changes of keys, from a revision on.
+ *
+ * With --list, that revision follows the one at which the keys were listed. Whenever changes are
+ * lost, a new list begins, which replaces all earlier output. So a list that a compaction overtakes
+ * needs no end. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "base/numbers.h"
 #include "client/keys/key_watch.h"
+#include "client/keys/pages.h"
 #include "cmd/tenure/calls/tool_store.h"
 #include "os/clock.h"
 
 #define SILENCE_NS (10 * TN_SECOND)
+#define RETRY_NS (100 * TN_MILLISECOND)
+
+/* In place of a status: the output can only go on with a new list. */
+#define LIST_ANEW (-1)
 
 static void print_events(const struct tn__tool *tool, json_t *result)
 {
@@ -26,6 +37,120 @@ static void print_events(const struct tn__tool *tool, json_t *result)
     fflush(stdout);
 }
 
+static void pause_before_retry(const struct tn__key_watch *watch)
+{
+    (void)tn__caller_pause(watch->caller, tn__smaller(tn__clock_now() + RETRY_NS, watch->end));
+}
+
+/* ---- The list -------------------------------------------------------------------------------- */
+
+static void print_mark(const struct tn__tool *tool, const char *mark, int64_t revision)
+{
+    if (tool->json) {
+        tn__tool_print(json_pack("{s:s, s:o}", "event", mark, "revision",
+                                 json_sprintf("%lld", (long long)revision)));
+    } else {
+        printf("%s\t%lld\n", mark, (long long)revision);
+        fflush(stdout);
+    }
+}
+
+/* Print the pairs of a page as a watch's message that puts them. False: out of memory. */
+static bool print_page(const struct tn__tool *tool, const json_t *page)
+{
+    const json_t *pairs = json_object_get(page, "kvs");
+    json_t *result = json_pack("{s:O*, s:[]}", "header", json_object_get(page, "header"), "events");
+    json_t *events = json_object_get(result, "events");
+    bool is_whole = result != NULL;
+    for (size_t i = 0; i < json_array_size(pairs) && is_whole; i++) {
+        json_t *event = json_pack("{s:O}", "kv", json_array_get(pairs, i));
+        is_whole = json_array_append_new(events, event) == 0;
+    }
+    if (is_whole && json_array_size(events) > 0) {
+        print_events(tool, result);
+    }
+    json_decref(result);
+    return is_whole;
+}
+
+/* Read a page. Servers may be restarting, so the attempts go on for --timeout, as those for a lost
+ * stream do. TN_CMD_DONE with `*pairs` NULL: --duration is over. */
+static int read_page(struct tn__tool *tool, const struct tn__key_watch *watch,
+                     struct tn__page *page, json_t **pairs)
+{
+    struct tn__caller *caller = &tool->caller;
+    tn_time give_up_at = tn__clock_now() + caller->timeout;
+    *pairs = NULL;
+    while (tn__clock_now() < watch->end) {
+        struct tn__call_answer answer = {0};
+        struct tn__call_failure failure;
+        bool is_answered = tn__page_try(caller, page, &answer);
+        if (!is_answered) {
+            const struct tn__call_request request = {
+                .method = "POST",
+                .path = "/v3/kv/range",
+                .body = tn__page_request(page),
+                .end = tn__smaller(tn__clock_now() + caller->timeout, watch->end)};
+            is_answered = tn__caller_send(caller, &request, &answer, &failure);
+        }
+        bool is_last = tn__clock_now() >= give_up_at && tn__clock_now() < watch->end;
+        if (!is_answered && is_last) {
+            return tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", failure.why);
+        }
+        if (is_answered && !tn__is_refusal(answer.status, answer.json)) {
+            *pairs = answer.json;
+            return TN_CMD_DONE;
+        }
+        if (is_answered) {
+            enum tn__answer_reason reason = tn__reason_of(answer.json);
+            bool is_final = tn__verdict_of(TN_OK, answer.status, answer.json) == TN_ANSWER_FINAL;
+            if (reason == TN_REFUSED_COMPACTED || reason == TN_REFUSED_FUTURE_REVISION) {
+                tn__caller_warn(caller, "revision %lld is no longer stored; listing the keys anew",
+                                (long long)page->revision);
+                json_decref(answer.json);
+                return LIST_ANEW;
+            }
+            if (is_final || is_last) {
+                return tn__tool_store_refused(tool, "/v3/kv/range", answer.json);
+            }
+            json_decref(answer.json);
+        }
+        pause_before_retry(watch);
+    }
+    return TN_CMD_DONE;
+}
+
+/* Print all keys. `*revision` is that of the list if it is complete, and else 0. */
+static int print_list(struct tn__tool *tool, const struct tn__key_watch *watch, int64_t *revision)
+{
+    struct tn__page page = {.range = watch->range, .limit = TN_PAGE_PAIRS_FIRST, .end = watch->end};
+    int status = TN_CMD_DONE;
+    json_t *answer;
+    *revision = 0;
+    while (status == TN_CMD_DONE && *revision == 0 &&
+           (status = read_page(tool, watch, &page, &answer)) == TN_CMD_DONE && answer != NULL) {
+        if (page.revision == 0) {
+            page.revision = tn__json_revision(answer);
+            print_mark(tool, "list-begin", page.revision);
+        }
+        const json_t *pairs = json_object_get(answer, "kvs");
+        free(page.after.at);
+        page.after = tn__json_decode(json_array_get(pairs, json_array_size(pairs) - 1), "key");
+        page.limit = tn__page_next_limit(&page, answer);
+        if (page.after.at == NULL || !print_page(tool, answer)) {
+            status = tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
+        } else if (!tn__json_flag(answer, "more")) {
+            print_mark(tool, "list-end", page.revision);
+            *revision = page.revision;
+        }
+        json_decref(answer);
+    }
+    free(page.after.at);
+    return status;
+}
+
+/* ---- The changes ----------------------------------------------------------------------------- */
+
 static int complain_of_refusal(struct tn__tool *tool, const struct tn__key_watch *watch,
                                const json_t *message)
 {
@@ -40,17 +165,26 @@ static int complain_of_refusal(struct tn__tool *tool, const struct tn__key_watch
                          (long long)watch->client.next, reason);
 }
 
-static int follow(struct tn__tool *tool, struct tn__key_watch *watch)
+/* A watch makes only one attempt for its first stream. That is repeated until `retries_end`. */
+static int follow(struct tn__tool *tool, struct tn__key_watch *watch, tn_time retries_end)
 {
     json_t *message;
     enum tn__key_watch_result result;
-    while ((result = tn__key_watch_read(watch, &message)) == TN_KEY_WATCH_CHANGES) {
-        print_events(tool, json_object_get(message, "result"));
+    while ((result = tn__key_watch_read(watch, &message)) == TN_KEY_WATCH_CHANGES ||
+           (result == TN_KEY_WATCH_UNREACHABLE && tn__clock_now() < retries_end)) {
+        if (result == TN_KEY_WATCH_CHANGES) {
+            print_events(tool, json_object_get(message, "result"));
+        } else {
+            pause_before_retry(watch);
+        }
         json_decref(message);
     }
     int status = TN_CMD_DONE;
     if (result == TN_KEY_WATCH_REFUSED) {
         status = complain_of_refusal(tool, watch, message);
+    } else if (result == TN_KEY_WATCH_RESET && tn__flag_switch(&tool->options, "list")) {
+        tn__caller_warn(&tool->caller, "%s; listing the keys anew", watch->why);
+        status = LIST_ANEW;
     } else if (result == TN_KEY_WATCH_RESET) {
         status = tn__tool_fail(tool, TN_CMD_FAILED, "canceled",
                                "%s. Read the keys again, and watch from there", watch->why);
@@ -61,10 +195,30 @@ static int follow(struct tn__tool *tool, struct tn__key_watch *watch)
     return status;
 }
 
+static int list_and_follow(struct tn__tool *tool, struct tn__key_watch *watch)
+{
+    int status;
+    do {
+        int64_t revision;
+        status = print_list(tool, watch, &revision);
+        if (revision != 0) {
+            tn__key_watch_start(watch, revision + 1, revision);
+            status = follow(tool, watch, tn__clock_now() + tool->caller.timeout);
+        }
+    } while (status == LIST_ANEW);
+    return status;
+}
+
 int tn__tool_watch(struct tn__tool *tool)
 {
     const struct tn__flags *options = &tool->options;
     const char *key = options->arguments[0];
+    bool lists = tn__flag_switch(options, "list");
+    if (lists && tn__flag_given(options, "rev")) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                             "--list begins with the present keys, and --rev with the changes of a "
+                             "revision: leave one of them out");
+    }
     struct tn__key_watch watch = {
         .caller = &tool->caller,
         .silence_ns = SILENCE_NS,
@@ -74,7 +228,7 @@ int tn__tool_watch(struct tn__tool *tool)
                    : TN_TIME_NEVER,
     };
     tn__key_watch_start(&watch, (int64_t)tn__flag_number(options, "rev"), 0);
-    int status = follow(tool, &watch);
+    int status = lists ? list_and_follow(tool, &watch) : follow(tool, &watch, 0);
     if (status == TN_CMD_DONE && tool->json) {
         tn__tool_print(json_pack("{s:s}", "event", "end"));
     }

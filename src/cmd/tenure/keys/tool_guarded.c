@@ -1,0 +1,143 @@
+/* See tool_guarded.h. */
+#include "cmd/tenure/keys/tool_guarded.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/keys/write_guard.h"
+#include "locks/durable_queue.h"
+
+/* The route of a write, and its fields within a transaction. */
+static const struct {
+    const char *path;
+    const char *request;
+    const char *response;
+} kinds[] = {
+    [TN_TOOL_WRITE_PUT] = {"/v3/kv/put", "request_put", "response_put"},
+    [TN_TOOL_WRITE_DEL] = {"/v3/kv/deleterange", "request_delete_range", "response_delete_range"},
+    [TN_TOOL_WRITE_TXN] = {"/v3/kv/txn", "request_txn", "response_txn"},
+};
+
+/* The innermost lock around this program. Another status than TN_CMD_DONE follows a complaint. */
+static int find_lock(const struct tn__tool *tool, struct tn__write_guard *guard)
+{
+    const char *key = getenv("TENURE_LOCK_KEY");
+    const char *token = getenv("TENURE_LOCK_TOKEN");
+    const char *table = getenv("TENURE_LOCK_TABLE");
+    /* Only a plain lock has a table. That of a former release passes on an outer lock's key. */
+    if (table != NULL && *table != '\0') {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                             "--guard: the innermost lock around this command is a plain lock, "
+                             "which the store can't check. Give --durable to that tenure lock");
+    }
+    if (key == NULL || *key == '\0') {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                             "--guard needs a durable lock, but TENURE_LOCK_KEY is not set. Run "
+                             "this command under tenure lock --durable NAME -- COMMAND");
+    }
+    char why[TN_FLAG_WHY_BYTES];
+    uint64_t number = 0;
+    if (tn__durable_lease_in(key, strlen(key)) == 0 || token == NULL ||
+        !tn__flag_parse_number(token, 1, INT64_MAX, &number, why)) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                             "--guard: TENURE_LOCK_KEY \"%s\" and TENURE_LOCK_TOKEN \"%s\" are not "
+                             "those of a lock. Pass both on as tenure lock --durable has set them",
+                             key, token != NULL ? token : "");
+    }
+    *guard = (struct tn__write_guard){.key = key, .token = (int64_t)number};
+    return TN_CMD_DONE;
+}
+
+static int name_bytes(const struct tn__write_guard *guard)
+{
+    return (int)tn__durable_name_bytes(guard->key, strlen(guard->key));
+}
+
+static int check_put(const struct tn__tool *tool, const struct tn__write_guard *guard,
+                     const json_t *put)
+{
+    int status = TN_CMD_DONE;
+    struct tn__json_bytes key = tn__json_decode(put, "key");
+    if (key.at == NULL) {
+        status = tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
+    } else if (tn__write_guard_has_in_queue(guard, key.at, key.count)) {
+        status = tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                               "--guard: the key \"%s\" would count as a waiter of the lock. Use a "
+                               "key that does not begin with \"%.*s/\"",
+                               key.at, name_bytes(guard), guard->key);
+    }
+    free(key.at);
+    return status;
+}
+
+/* Check each put in a part of a request. The input of txn may be JSON, which can have nested
+ * transactions and names in lowerCamelCase. The JSON parser bounds the depth. */
+static int check_puts(const struct tn__tool *tool, const struct tn__write_guard *guard,
+                      json_t *part)
+{
+    int status = TN_CMD_DONE;
+    for (size_t i = 0; i < json_array_size(part) && status == TN_CMD_DONE; i++) {
+        status = check_puts(tool, guard, json_array_get(part, i));
+    }
+    for (void *at = json_object_iter(part); at != NULL && status == TN_CMD_DONE;
+         at = json_object_iter_next(part, at)) {
+        const char *name = json_object_iter_key(at);
+        bool is_put = strcmp(name, "request_put") == 0 || strcmp(name, "requestPut") == 0;
+        status = (is_put ? check_put(tool, guard, json_object_iter_value(at))
+                         : check_puts(tool, guard, json_object_iter_value(at)));
+    }
+    return status;
+}
+
+/* Replace the answer of the transaction by that of its operation. That one lacks most of the
+ * header. */
+static int unwrap(const struct tn__tool *tool, const struct tn__write_guard *guard,
+                  const char *field, struct tn__call_answer *answer)
+{
+    json_t *outer = answer->json;
+    const json_t *response = json_array_get(json_object_get(outer, "responses"), 0);
+    json_t *inner = json_object_get(response, field);
+    int status = TN_CMD_DONE;
+    answer->json = NULL;
+    if (!tn__json_flag(outer, "succeeded")) {
+        const char *loss = tn__write_guard_loss(guard, response);
+        status = tn__tool_fail(tool, TN_TOOL_NOT_OWNER, "not_owner",
+                               "the lock \"%.*s\" with the token %lld is no longer held: %s. "
+                               "Nothing was written",
+                               name_bytes(guard), guard->key, (long long)guard->token,
+                               loss != NULL ? loss : "the server gives no reason");
+    } else if (json_object_set(inner, "header", json_object_get(outer, "header")) != 0) {
+        status = tn__tool_fail(tool, TN_CMD_FAILED, "malformed",
+                               "the server's answer is incomplete. " TN_CALL_MAY_BE_DONE);
+    } else {
+        answer->json = json_incref(inner);
+    }
+    json_decref(outer);
+    return status;
+}
+
+int tn__tool_write(struct tn__tool *tool, enum tn__tool_write_kind kind, json_t *request,
+                   struct tn__call_answer *answer)
+{
+    if (!tn__flag_switch(&tool->options, "guard")) {
+        return tn__tool_change(tool, kinds[kind].path, request, answer);
+    }
+    *answer = (struct tn__call_answer){0};
+    struct tn__write_guard guard = {.key = ""};
+    json_t *operation = json_pack("{s:o}", kinds[kind].request, request);
+    int status = find_lock(tool, &guard);
+    if (status == TN_CMD_DONE) {
+        status = check_puts(tool, &guard, operation);
+    }
+    if (status != TN_CMD_DONE) {
+        json_decref(operation);
+        return status;
+    }
+    json_t *txn = json_pack("{s:o, s:[o], s:[o]}", "compare", tn__write_guard_compares(&guard),
+                            "success", operation, "failure", tn__write_guard_read(&guard));
+    if (txn == NULL) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
+    }
+    status = tn__tool_change(tool, "/v3/kv/txn", txn, answer);
+    return status == TN_CMD_DONE ? unwrap(tool, &guard, kinds[kind].response, answer) : status;
+}

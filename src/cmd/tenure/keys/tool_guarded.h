@@ -1,0 +1,18 @@
+/* --guard: a write that the store makes only while the lock around this program is held.
+ *
+ * The write becomes the only operation in the branch "success" of a transaction, whose comparisons
+ * are those of client/keys/write_guard.h. So a transaction is nested, and both of its branches are
+ * guarded. The command gets the answer that its request would have had by itself. */
+#ifndef TN_CMD_TOOL_GUARDED_H
+#define TN_CMD_TOOL_GUARDED_H
+
+#include "cmd/tenure/calls/tool_store.h"
+
+enum tn__tool_write_kind { TN_TOOL_WRITE_PUT, TN_TOOL_WRITE_DEL, TN_TOOL_WRITE_TXN };
+
+/* As tn__tool_change(), but with the guard if --guard is given. A failed guard is the status
+ * TN_TOOL_NOT_OWNER. */
+int tn__tool_write(struct tn__tool *tool, enum tn__tool_write_kind kind, json_t *request,
+                   struct tn__call_answer *answer);
+
+#endif
