@@ -1,70 +1,17 @@
-/* client_calls CASE: one case of client_calls.test.py, the test of tenure/client.h.
- *
- * The environment names the server. A case that passes prints nothing. Standard input is a socket
- * to the script, which carries out what a client can't do, such as a forced unlock. */
+/* client_calls CASE: one case of client_calls.test.py, the test of tenure/client.h. */
 #define _GNU_SOURCE
-#include <err.h>
-#include <fcntl.h>
-#include <poll.h>
-#include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
-#include <unistd.h>
 
-#include <tenure/client.h>
+#include "client_cases.h"
 
-#define LONG (60 * TN_SECOND)        /* for a call that must succeed */
-#define SHORT (100 * TN_MILLISECOND) /* for a call that can't succeed */
-#define TTL "ttl=120s"
-#define LIST(...) ((const char *const[]){__VA_ARGS__, NULL})
-#define WHY why, sizeof(why)
-#define CHECK(holds) check(holds, #holds, __LINE__)
-#define OK(call) CHECK(is_error(call, TN_OK, ""))
-#define FAILS(call, error, reason) CHECK(is_error(call, TN_ERROR_##error, reason))
+enum { LOCKS = 200, THREADS = 4, ROUNDS = 10, KEYS = 120 };
 
-enum { FILES_MAX = 1024, LOCKS = 200, THREADS = 4, ROUNDS = 10, KEYS = 120 };
-
-static _Thread_local char why[1024];
-static struct tn_client *client; /* opened before each case, and closed after it */
 static atomic_int warnings;
 static char await_frozen[] = "await_frozen";
 
 /* ---- Helpers --------------------------------------------------------------------------------- */
-
-static void check(bool holds, const char *text, int line)
-{
-    if (!holds) {
-        warnx("line %d: %s\nwhy: %s", line, text, why);
-        _exit(1);
-    }
-}
-
-/* An error must have a reason, which contains `reason`. */
-static bool is_error(int error, int expected, const char *reason)
-{
-    if (error != expected) {
-        warnx("the result is %d, not %d", error, expected);
-    }
-    return error == expected && (error == TN_OK || (*why != '\0' && strstr(why, reason) != NULL));
-}
-
-/* Returns when the script has carried out the request. */
-static void script(const char *request)
-{
-    char done;
-    CHECK(dprintf(STDIN_FILENO, "%s\n", request) > 0 && read(STDIN_FILENO, &done, 1) == 1);
-}
-
-static bool is_readable(int descriptor, tn_time wait)
-{
-    struct pollfd input = {.fd = descriptor, .events = POLLIN};
-    return poll(&input, 1, (int)(wait / TN_MILLISECOND)) == 1 && input.revents == POLLIN;
-}
 
 static void on_warning(const char *text, void *data)
 {
@@ -72,63 +19,11 @@ static void on_warning(const char *text, void *data)
     warnings++;
 }
 
-static void reopen(const char *const *options)
-{
-    tn_client_close(client);
-    OK(tn_client_open(options, NULL, NULL, &client, WHY));
-}
-
-static int64_t put(const char *key, const char *value, int64_t if_revision)
-{
-    int64_t revision = 0;
-    OK(tn_client_put(client, key, value, strlen(value), if_revision, LONG, &revision, WHY));
-    return revision;
-}
-
-static bool has(const char *key, const void *value, size_t bytes, int64_t revision)
-{
-    struct tn_pair *pair;
-    OK(tn_client_get(client, key, LONG, &pair, WHY));
-    bool is_equal = pair->key_bytes == strlen(key) && strcmp(pair->key, key) == 0 &&
-                    pair->value_bytes == bytes && memcmp(pair->value, value, bytes) == 0 &&
-                    pair->value[bytes] == '\0' && pair->revision == revision;
-    free(pair);
-    return is_equal;
-}
-
-static struct tn_lock *take(const char *name, const char *const *options)
-{
-    struct tn_lock *lock;
-    OK(tn_client_lock(client, name, options, LONG, &lock, WHY));
-    CHECK(tn_lock_held(lock, NULL, NULL) && !is_readable(tn_lock_fd(lock), 0));
-    return lock;
-}
-
 static int try_lock(const char *name, const char *const *options, tn_time wait)
 {
     struct tn_lock *lock;
     int error = tn_client_lock(client, name, options, wait, &lock, WHY);
     return error != TN_OK ? error : tn_lock_close(lock, WHY);
-}
-
-static struct tn_watch *watch_prefix(const char *prefix, int64_t revision)
-{
-    struct tn_watch *watch;
-    OK(tn_client_watch(client, prefix, true, revision, &watch, WHY));
-    return watch;
-}
-
-static bool comes(struct tn_watch *watch, enum tn_watch_kind kind, const char *key,
-                  const char *value, int64_t revision)
-{
-    const struct tn_watch_event *event;
-    CHECK(is_readable(tn_watch_fd(watch), LONG));
-    OK(tn_watch_next(watch, 0, &event, WHY));
-    const struct tn_pair *pair = &event->pair;
-    snprintf(WHY, "event %d: %s=%.99s at %lld", event->kind, pair->key, pair->value,
-             (long long)pair->revision);
-    return event->kind == kind && strcmp(pair->key, key) == 0 && strcmp(pair->value, value) == 0 &&
-           pair->revision == revision;
 }
 
 static pthread_t start(void *(*run)(void *), void *data)
@@ -143,18 +38,6 @@ static void *cancel_after(void *request)
     script(request);
     tn_client_cancel(client);
     return NULL;
-}
-
-/* All descriptors of the library must be closed by exec(). */
-static int count_descriptors(void)
-{
-    int count = 0;
-    for (int descriptor = STDERR_FILENO + 1; descriptor < FILES_MAX; descriptor++) {
-        int flags = fcntl(descriptor, F_GETFD);
-        CHECK(flags < 0 || (flags & FD_CLOEXEC) != 0);
-        count += flags >= 0;
-    }
-    return count;
 }
 
 /* ---- Arguments and logins -------------------------------------------------------------------- */
@@ -220,10 +103,16 @@ static void bad_arguments(void)
 /* Each kind of call ends with this error. */
 static void all_fail(int error, const char *reason, tn_time wait)
 {
+    const struct tn_write write = {.key = "a"};
     struct tn_pair *pair;
+    struct tn_list *list;
+    struct tn_holder *holder;
     CHECK(is_error(tn_client_get(client, "a", wait, &pair, WHY), error, reason));
     CHECK(is_error(tn_client_put(client, "a", "", 0, TN_IF_ANY, wait, NULL, WHY), error, reason));
     CHECK(is_error(tn_client_delete(client, "a", TN_IF_ANY, wait, WHY), error, reason));
+    CHECK(is_error(tn_client_list(client, "a", 0, wait, &list, WHY), error, reason));
+    CHECK(is_error(tn_client_write(client, &write, 1, NULL, wait, NULL, WHY), error, reason));
+    CHECK(is_error(tn_client_holder(client, "a", wait, &holder, WHY), error, reason));
     if (error != TN_ERROR_DENIED) { /* this server demands no login for a plain lock */
         CHECK(is_error(try_lock("a", NULL, wait), error, reason));
     }
@@ -552,10 +441,12 @@ static void child_process(void)
         all_fail(TN_ERROR_CLOSED, "fork", LONG);
         FAILS(tn_watch_next(watch, LONG, &event, WHY), CLOSED, "fork");
         CHECK(!tn_lock_held(lock, NULL, NULL));
+        CHECK(!tn_watch_in_touch(watch));
         FAILS(tn_lock_close(lock, WHY), CLOSED, "fork");
         tn_watch_close(watch);
         tn_client_cancel(client);
         reopen(NULL);
+        FAILS(tn_client_write(client, NULL, 0, lock, LONG, NULL, WHY), CLOSED, "fork");
         FAILS(try_lock("parent", NULL, 0), HELD, "parent");
         _exit(0);
     }
@@ -616,34 +507,7 @@ static void threads(void)
 
 /* ---- The program ----------------------------------------------------------------------------- */
 
-struct signals {
-    sighandler_t handlers[NSIG];
-    int is_blocked[NSIG];
-};
-
-static struct signals read_signals(void)
-{
-    struct signals signals = {0};
-    sigset_t mask;
-    pthread_sigmask(SIG_BLOCK, NULL, &mask);
-    for (int number = 1; number < NSIG; number++) {
-        struct sigaction action = {0};
-        sigaction(number, NULL, &action);
-        signals.handlers[number] = action.sa_handler;
-        signals.is_blocked[number] = sigismember(&mask, number);
-    }
-    return signals;
-}
-
-#define CASE(name)                                                                                 \
-    {                                                                                              \
-#name, name                                                                                \
-    }
-
-static const struct {
-    const char *name;
-    void (*run)(void);
-} cases[] = {
+static const struct client_case cases[] = {
     CASE(bad_options),   CASE(bad_arguments), CASE(no_server),       CASE(logins),
     CASE(conditions),    CASE(values),        CASE(changes),         CASE(compaction),
     CASE(plain_lock),    CASE(durable_lock),  CASE(several_holders), CASE(forced_unlock),
@@ -653,18 +517,5 @@ static const struct {
 
 int main(int argc, char **argv)
 {
-    for (size_t i = 0; argc == 2 && i < sizeof(cases) / sizeof(cases[0]); i++) {
-        if (strcmp(cases[i].name, argv[1]) == 0) {
-            struct signals before = read_signals();
-            reopen(NULL);
-            cases[i].run();
-            tn_client_close(client);
-            struct signals after = read_signals();
-            CHECK(memcmp(before.handlers, after.handlers, sizeof(after.handlers)) == 0);
-            CHECK(memcmp(before.is_blocked, after.is_blocked, sizeof(after.is_blocked)) == 0);
-            CHECK(count_descriptors() == 0);
-            return 0;
-        }
-    }
-    errx(2, "usage: client_calls CASE");
+    return run_case(cases, sizeof(cases) / sizeof(cases[0]), argc, argv);
 }

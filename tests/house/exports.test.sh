@@ -48,7 +48,9 @@ report 3 $? of_the_simulator_are_those_of_its_list libtenure-sim
 has_its_list libtenure-client >"$scratch/said"
 report 4 $? of_the_client_are_those_of_its_list libtenure-client
 
-declared_in client.h | diff - "$scratch/listed" >"$scratch/said"
+# This library has no symbols of 0.1.0, so it exports a TN_SIZED function only as tn_NAME_sized.
+declared_in client.h | grep -v '_sized$' >"$scratch/declared"
+sed 's/_sized$//' "$scratch/listed" | LC_ALL=C sort | diff "$scratch/declared" - >"$scratch/said"
 report 5 $? of_the_client_are_those_of_its_header libtenure-client
 
 echo 1..5

@@ -87,6 +87,8 @@ static struct world {
         int64_t next;    /* the changes before it were delivered; 0: the watch has not begun */
         int64_t highest; /* of the revisions that the watch was given */
         bool is_warned;
+        bool was_in_touch;
+        tn_time answered_at; /* by the last read that has succeeded, or the last changes */
         bool has_guessed_count;
         tn_time calm_at; /* the last moment at which the watch had no reason to act */
         uint32_t streams;
@@ -431,6 +433,11 @@ static void start_watch(bool has_list)
                                             .timeout_ns = TIMEOUT,
                                             .next = next,
                                             .reported = has_list ? revision : 0};
+    if (has_list) {
+        tn__watch_client_listed(&world.watch, world.now);
+    }
+    world.judge.answered_at = world.now;
+    world.judge.was_in_touch = has_list;
     world.judge.epoch = world.store.epoch;
     world.judge.next = next;
     world.judge.highest = world.watch.reported;
@@ -445,6 +452,11 @@ static void judge_contact(const struct tn__watch_action *action)
     JUDGE(!is_out || has_warning || world.judge.is_warned || action->kind >= TN_WATCH_DO_GIVE_UP);
     world.judge.is_warned = is_out;
     totals.warnings += has_warning;
+
+    tn_time until = tn__watch_client_in_touch_until(&world.watch);
+    JUDGE(is_out ? until == 0 : until <= world.judge.answered_at + 2 * TIMEOUT);
+    JUDGE(world.has_faults || !world.judge.was_in_touch || world.now < until);
+    world.judge.was_in_touch = world.now < until;
 }
 
 /* Give the event to the watch, and return the result of its action. */
@@ -456,6 +468,10 @@ static struct tn__watch_event play_step(struct tn__watch_event event)
     if (is_read || event.kind >= TN_WATCH_GOT_CREATED) {
         world.judge.highest = higher(world.judge.highest, event.revision);
     }
+    if (is_read || event.kind == TN_WATCH_GOT_CHANGES) {
+        world.judge.answered_at = world.now;
+    }
+    world.judge.answered_at = tn__larger(world.judge.answered_at, event.shared.begun_at);
     struct tn__watch_action action = tn__watch_client_step(&world.watch, &event, world.now);
     judge_contact(&action);
     is_other_store |= event.shared.revision > 0 && event.shared.revision >= world.judge.highest &&
