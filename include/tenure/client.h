@@ -218,7 +218,7 @@ struct tn_write {
  * `guard` (may be NULL) is a durable lock. The store checks in the same transaction that this
  * holder still has it, so a former holder can't write, however long it was paused. After a forced
  * unlock the check fails at once, but keys that end with the guard stay until it is released or
- * expires. A guarded write can't put a key below "NAME/", which would count as a waiter of the lock.
+ * expires. A guarded write can't put a key below "NAME/": it would count as a waiter of the lock.
  *
  * Errors: as tn_client_put(), TN_ERROR_NOT_OWNER (the guard is no longer held, whether or not the
  * conditions hold), TN_ERROR_OLD_LIBRARY (sizes.h). Too many changes are TN_ERROR_TOO_LARGE. */

@@ -5,6 +5,9 @@
 #ifndef TN_TESTS_CLIENT_CASES_H
 #define TN_TESTS_CLIENT_CASES_H
 
+#ifndef _GNU_SOURCE
+#define _GNU_SOURCE
+#endif
 #include <err.h>
 #include <fcntl.h>
 #include <poll.h>

@@ -1,8 +1,6 @@
 /* client_writes CASE: the cases of client_calls.test.py for transactions, guards, lists, holders,
  * and the contact of a watch. */
 #define _GNU_SOURCE
-#include <sys/resource.h>
-
 #include "client_cases.h"
 
 #define PUT(name, text) .key = (name), .value = (text), .value_bytes = strlen(text)
@@ -208,11 +206,15 @@ static void list_revision(void)
     free(list);
 }
 
+/* getrusage() would include the script's memory from before exec(). */
 static size_t peak_bytes(void)
 {
-    struct rusage usage;
-    CHECK(getrusage(RUSAGE_SELF, &usage) == 0);
-    return (size_t)usage.ru_maxrss * 1024;
+    char status[4096] = "";
+    FILE *file = fopen("/proc/self/status", "re");
+    CHECK(file != NULL && fread(status, 1, sizeof(status) - 1, file) > 0 && fclose(file) == 0);
+    const char *peak = strstr(status, "VmHWM:");
+    CHECK(peak != NULL);
+    return strtoul(peak + strlen("VmHWM:"), NULL, 10) * 1024;
 }
 
 static void fill_for_list_memory(void)

@@ -11,7 +11,7 @@
 
 /* Parsed JSON needs ten times the memory of small pairs. So a page of a list has at most this share
  * of its pairs, unless it is short anyway. */
-#define LIST_PAGES_MIN 32
+#define LIST_PAGES_MIN 50
 #define LIST_PAGE_PAIRS_SHORT 1000
 
 /* ---- Pairs ----------------------------------------------------------------------------------- */

@@ -35,12 +35,14 @@ static bool has_condition(const struct tn_write *write)
 
 /* ---- Checks ---------------------------------------------------------------------------------- */
 
-static bool has_unknown_field(const struct changes *changes, size_t index)
+static bool has_unknown_field(const struct changes *changes)
 {
-    const uint8_t *bytes = changes->writes + index * changes->write_bytes;
-    for (size_t at = offsetof(struct tn_write, reserved); at < changes->write_bytes; at++) {
-        if (bytes[at] != 0) {
-            return true;
+    for (size_t i = 0; i < changes->count; i++) {
+        const uint8_t *bytes = changes->writes + i * changes->write_bytes;
+        for (size_t at = offsetof(struct tn_write, reserved); at < changes->write_bytes; at++) {
+            if (bytes[at] != 0) {
+                return true;
+            }
         }
     }
     return false;
@@ -74,12 +76,6 @@ static int check_write(const struct changes *changes, size_t index, json_t *keys
                        struct tn__why why)
 {
     const struct tn_write write = write_at(changes, index);
-    if (has_unknown_field(changes, index)) {
-        return tn__why_fail(why, TN_ERROR_OLD_LIBRARY,
-                            "a struct tn_write sets a field that libtenure-client " TN_VERSION_TEXT
-                            " does not have: begin with zeros, or install the version that the "
-                            "program was compiled with");
-    }
     if (write.key == NULL || *write.key == '\0') {
         return tn__why_fail(why, TN_ERROR_INVALID, "the key is empty or NULL");
     }
@@ -214,6 +210,14 @@ static int send_changes(struct tn_client *client, const struct changes *changes,
                : explain_failure(changes, json_object_get(*answer, "responses"), why);
 }
 
+static int send_change(struct tn_client *client, const struct tn_write *write, tn_time timeout_ns,
+                       json_t **answer, struct tn__why why)
+{
+    const struct changes changes = {
+        .writes = (const uint8_t *)write, .write_bytes = sizeof(*write), .count = 1};
+    return send_changes(client, &changes, timeout_ns, answer, why);
+}
+
 /* ---- The calls ------------------------------------------------------------------------------- */
 
 int tn_client_write_sized(const struct tn_size *sizes, struct tn_client *client,
@@ -232,6 +236,12 @@ int tn_client_write_sized(const struct tn_size *sizes, struct tn_client *client,
     if (writes == NULL && count > 0) {
         return tn__why_fail(reason, TN_ERROR_INVALID, "the changes are NULL, but have a count");
     }
+    if (has_unknown_field(&changes)) {
+        return tn__why_fail(reason, TN_ERROR_OLD_LIBRARY,
+                            "a struct tn_write sets a field that libtenure-client " TN_VERSION_TEXT
+                            " does not have: begin with zeros, or install the version that the "
+                            "program was compiled with");
+    }
     json_t *answer = NULL;
     int error =
         guard != NULL ? tn__lock_write_guard(guard, &changes.guard, &changes.lease, reason) : TN_OK;
@@ -248,7 +258,13 @@ int tn_client_put(struct tn_client *client, const char *key, const void *value, 
                   size_t why_size)
 {
     const struct tn_write write = {key, value, value_bytes, if_revision, .is_conditional = true};
-    return tn_client_write(client, &write, 1, NULL, timeout_ns, revision, why, why_size);
+    json_t *answer;
+    int error = send_change(client, &write, timeout_ns, &answer, tn__why_begin(why, why_size));
+    if (error == TN_OK && revision != NULL) {
+        *revision = tn__json_revision(answer);
+    }
+    json_decref(answer);
+    return error;
 }
 
 int tn_client_delete(struct tn_client *client, const char *key, int64_t if_revision,
@@ -257,10 +273,8 @@ int tn_client_delete(struct tn_client *client, const char *key, int64_t if_revis
     struct tn__why reason = tn__why_begin(why, why_size);
     const struct tn_write write = {
         .key = key, .revision = if_revision, .is_conditional = true, .is_delete = true};
-    const struct changes changes = {
-        .writes = (const uint8_t *)&write, .write_bytes = sizeof(write), .count = 1};
     json_t *answer;
-    int error = send_changes(client, &changes, timeout_ns, &answer, reason);
+    int error = send_change(client, &write, timeout_ns, &answer, reason);
     const json_t *response = json_array_get(json_object_get(answer, "responses"), 0);
     if (error == TN_OK &&
         tn__json_integer(json_object_get(response, "response_delete_range"), "deleted") == 0) {
