@@ -125,8 +125,8 @@ _STORE_FINAL = {3, 5, 7, 11, 12}
 # Number 9 is of both kinds: a learner refuses requests with it. These messages are final.
 _STORE_CONFLICTS = ("lease already exists", "authentication is not enabled")
 _OVER_QUOTA = "etcdserver: quota exceeded"  # each member refuses alike, until an operator acts
-# etcd reports these with status 400, although a new login helps.
-_LOGIN_NEEDED = ("user name is empty", "revision of auth store is old")
+# etcd reports these with status 400 or 500, although a new login helps.
+_LOGIN_NEEDED = ("user name is empty", "revision of auth store is old", "revision in header is old")
 
 
 def now():
@@ -877,6 +877,27 @@ def _connect(connection: http.client.HTTPConnection, timeout: float) -> None:
     connection.sock.settimeout(timeout)
 
 
+@contextlib.contextmanager
+def _interruptible(connection: http.client.HTTPConnection, stop: _Latch) -> Iterator[None]:
+    """Connect, and let `stop` end the calls on this connection."""
+    if connection.sock is None:
+        connection.connect()
+    sock, mutex = connection.sock, threading.RLock()
+    keeps_open = sock.makefile("rb", 0)  # so that no other file gets the descriptor's number
+
+    def shut_down() -> None:
+        with mutex, contextlib.suppress(OSError):
+            if not keeps_open.closed:  # else another claim may have the connection by now
+                socket.socket.shutdown(sock, socket.SHUT_RDWR)  # below TLS
+
+    try:
+        with stop.calling(shut_down):
+            yield
+    finally:
+        with mutex:
+            keeps_open.close()
+
+
 class _Endpoints:
     """Chooses the server for each request of a Client, in all its threads.
 
@@ -989,7 +1010,7 @@ def _decode(text: bytes, status: int) -> dict:
         message = answer.get("reason", message)
     message = _printable(message)
     number = answer.get("code", answer.get("grpc_code"))
-    if status == 401 or number == 16 or number == 3 and message.endswith(_LOGIN_NEEDED):
+    if status == 401 or number == 16 or number in (2, 3) and message.endswith(_LOGIN_NEEDED):
         raise _LoginNeeded("unauthorized", message)
     if number == 9 and message.endswith(_STORE_CONFLICTS):
         code, passes = "conflict", False
@@ -2138,26 +2159,6 @@ class _ServerClaim(_Claim):
                     return None
                 time.sleep(_RELEASE_PAUSE)
 
-    @contextlib.contextmanager
-    def _interruptible(self, connection: http.client.HTTPConnection) -> Iterator[None]:
-        """Connect, and let release() end the calls on this connection."""
-        if connection.sock is None:
-            connection.connect()
-        sock, mutex = connection.sock, threading.RLock()
-        keeps_open = sock.makefile("rb", 0)  # so that no other file gets the descriptor's number
-
-        def shut_down() -> None:
-            with mutex, contextlib.suppress(OSError):
-                if not keeps_open.closed:  # else another claim may have the connection by now
-                    socket.socket.shutdown(sock, socket.SHUT_RDWR)  # below TLS
-
-        try:
-            with self.released.calling(shut_down):
-                yield
-        finally:
-            with mutex:
-                keeps_open.close()
-
     def _watch(self, lock: Holding) -> None:
         """Call on_lost in time. The pauses are short, as they do not count a suspended machine."""
         self.decided.wait()
@@ -2616,7 +2617,7 @@ class _LockClaim(_ServerClaim):
         body = {**self._body, "wait_ms": int(wait * 1000), **more}
         may_repeat = wait == 0 and self._connection.sock is not None
         try:
-            with self._interruptible(self._connection):
+            with _interruptible(self._connection, self.released):
                 self._unanswered = self._server
                 grant = self._client._post(self._connection, "/v1/acquire", body, patience, read)
         except Error as error:
@@ -3212,7 +3213,7 @@ class _DurableClaim(_ServerClaim):
         watch = [{"create_request": {**one, "start_revision": str(revision + 1),
                                      "filters": ["NOPUT"]}} for one in ranges]
         try:
-            with contextlib.closing(connection), self._interruptible(connection):
+            with contextlib.closing(connection), _interruptible(connection, self.released):
                 self._client._post(connection, "/v3/watch", watch, pause(), read)
         except socket.timeout:
             pass

@@ -49,8 +49,9 @@ def main():
     sources = SCRATCH / "sources"
     url = publish(sources, ["pyproject.toml", "README.md", "LICENSE", "python", "src"])
     version = run(cluster.TENURE, "--version").stdout.split()[1]
-    expected = [f"tenure-{version}.dist-info", "tenure-stubs", "tenure.py", "tenure_node-stubs",
-                "tenure_node.py", "tenure_sim-stubs", "tenure_sim.py"]
+    expected = [f"tenure-{version}.dist-info", "tenure-stubs", "tenure.py", "tenure_keys-stubs",
+                "tenure_keys.py", "tenure_node-stubs", "tenure_node.py", "tenure_sim-stubs",
+                "tenure_sim.py"]
     names, said = install(f"git+{url}", SCRATCH / "site")
     if not suite.check("a_git_url_gives_both_modules", names == expected, f"{names}\n{said}"):
         return

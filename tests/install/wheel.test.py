@@ -60,7 +60,7 @@ def check_files(site):
                 "libuv" in stems and all(stem in licences for stem in stems), (stems, licences))
     suite.check("each_module_has_its_stubs",
                 all((site / f"{name}-stubs/__init__.pyi").exists()
-                    for name in ("tenure", "tenure_node", "tenure_sim")))
+                    for name in ("tenure", "tenure_keys", "tenure_node", "tenure_sim")))
 
 
 def check_other_libraries(site):
