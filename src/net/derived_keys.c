@@ -7,6 +7,9 @@
 
 #include <openssl/crypto.h>
 
+#include <tenure/error.h>
+#include <tenure/limits.h>
+
 #include "base/text.h"
 #include "net/cluster_key.h"
 

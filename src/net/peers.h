@@ -75,7 +75,7 @@
 #include <tenure/node.h>
 
 #include "base/fallback.h"
-#include "net/cluster_key.h"
+#include "net/key_proof.h"
 #include "net/own_address.h"
 #include "net/stream.h"
 #include "wire/frame.h"

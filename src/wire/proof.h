@@ -7,7 +7,7 @@
  *   code("dial", D, A), then HELLO              ->
  *                                               <-    HELLO
  *
- * A code is HMAC-SHA-256 with the key over the label and both nonces (net/cluster_key.h). Each side
+ * A code is HMAC-SHA-256 with the key over the label and both nonces (net/key_proof.h). Each side
  * draws its nonce afresh, so a recorded proof is worth nothing. The labels differ, so the code of
  * one side is not one for the other. The accepting side is the first to prove itself, and neither
  * side names itself before the other one has: the fields of the frame's header are zero.

@@ -7,7 +7,7 @@
  *   HEARD     member -> reporter: the answer to both
  *
  * The header has the member of the process that has ended as its sender, and the restart word of
- * that process. Only a node that the receiver has greeted knows the codes (net/cluster_key.h). It
+ * that process. Only a node that the receiver has greeted knows the codes (net/key_proof.h). It
  * gives them to its reporter, which needs neither a key nor a certificate.
  *
  * Body: the step (1 byte), zero (1), the successor (2), zero (4), the code (32). Pure. */

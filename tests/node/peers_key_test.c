@@ -18,7 +18,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "net/cluster_key.h"
+#include "net/key_proof.h"
 #include "support/group_cluster.h"
 #include "support/hello.h"
 #include "support/node_cluster.h"

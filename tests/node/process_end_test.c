@@ -19,7 +19,7 @@
 
 #include <tenure/node.h>
 
-#include "net/cluster_key.h"
+#include "net/key_proof.h"
 #include "support/temporary.h"
 
 enum { STATUS_OF_EXIT = 7 };
