@@ -1,6 +1,6 @@
-/* Saving the backup of the store or of a group: see backup.h. */
+/* Saving the backup of the store or of a group: see backup_file.h. */
 #define _GNU_SOURCE
-#include "backup/backup.h"
+#include "backup/backup_file.h"
 
 #include <string.h>
 #include <sys/stat.h>

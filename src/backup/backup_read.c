@@ -1,11 +1,11 @@
-/* Checking and reading backups: see backup.h.
+/* Checking and reading backups: see backup_file.h.
  *
  * Only a backup's trailer shows where the store's state ends, and a pipe can be read only once. So
  * the reader holds back as many bytes as the trailer may have, until it has seen the end of the
  * file. An etcd snapshot is a B+tree, and reading it needs random access. So a snapshot that comes
  * from a pipe is first copied into memory. */
 #define _GNU_SOURCE
-#include "backup/backup.h"
+#include "backup/backup_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,6 +19,7 @@
 
 #include "base/bytes.h"
 #include "base/feature_level.h"
+#include "etcd/bolt_meta.h"
 #include "os/file_posix.h"
 #include "net/openssl_guard.h"
 

@@ -10,7 +10,7 @@
 
 #include <tenure/backup.h>
 
-#include "backup/backup.h"
+#include "backup/backup_file.h"
 #include "node/group/node_group_export.h"
 
 #define TN_BACKUP_PIECE_LENGTH_BYTES 4U

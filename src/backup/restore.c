@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "backup/backup.h"
+#include "backup/backup_file.h"
 #include "base/assert.h"
 #include "node/disk/node_found.h"
 #include "os/entropy.h"

@@ -31,9 +31,8 @@
 #include "base/buffer.h"
 #include "base/span.h"
 #include "base/text.h"
+#include "etcd/bolt_meta.h"
 
-#define TN_BOLT_MAGIC 0xED0CDAEDU
-#define TN_BOLT_VERSION 2U
 #define TN_BOLT_HEAD_BYTES 16U
 #define TN_BOLT_ELEMENT_BYTES 16U
 #define TN_BOLT_BUCKET_BYTES 16U
@@ -43,19 +42,6 @@
 #define TN_BOLT_RECORD_BYTES_MAX (TN_VALUE_BYTES_MAX + 1024U) /* limit for key plus value */
 
 enum tn__bolt_kind { TN_BOLT_BRANCH = 1, TN_BOLT_LEAF = 2, TN_BOLT_META = 4 };
-
-/* Field offsets in a meta page. */
-enum tn__bolt_meta {
-    TN_BOLT_META_MAGIC = 16,
-    TN_BOLT_META_VERSION = 20,
-    TN_BOLT_META_PAGE_BYTES = 24,
-    TN_BOLT_META_ROOT = 32,
-    TN_BOLT_META_FREE_LIST = 48,
-    TN_BOLT_META_PAGES = 56,
-    TN_BOLT_META_TRANSACTION = 64,
-    TN_BOLT_META_CHECKSUM = 72,
-    TN_BOLT_META_END = 80,
-};
 
 uint64_t tn__bolt_checksum(const uint8_t meta[TN_BOLT_META_END]);
 
