@@ -11,8 +11,19 @@
 #ifndef TN_START_FENCE_H
 #define TN_START_FENCE_H
 
-#include "start/takeover.h"
+#include <tenure/limits.h>
+
 #include "store/file.h"
+
+#define TN_TAKEOVER_PLAN_BYTES 16U
+
+/* What a voter writes to disk when it has prepared the migration from etcd. `plan` is the id of
+ * that migration, the same at all voters. All zero: nothing is prepared. */
+struct tn__takeover_record {
+    uint8_t plan[TN_TAKEOVER_PLAN_BYTES];
+    /* Hash of this voter's summary of its etcd files, without the auth token secret. */
+    uint64_t own;
+};
 
 struct tn__fence {
     struct tn__takeover_record record;

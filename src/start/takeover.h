@@ -32,10 +32,10 @@
 #ifndef TN_START_TAKEOVER_H
 #define TN_START_TAKEOVER_H
 
+#include "start/fence.h"
 #include "start/takeover_rule.h"
 #include "wire/handshake.h"
 
-#define TN_TAKEOVER_PLAN_BYTES 16U
 #define TN_TAKEOVER_MESSAGE_BYTES_MAX (TN_TAKEOVER_PLAN_BYTES + TN_TAKEOVER_STATEMENT_BYTES_MAX)
 
 enum tn__takeover_state {
@@ -51,14 +51,6 @@ enum tn__takeover_state {
     TN_TAKEOVER_MOVING, /* the caller moves the files converted from etcd's data into place */
     TN_TAKEOVER_DONE,
     TN_TAKEOVER_REFUSED, /* the takeover is impossible; none of etcd's files was changed */
-};
-
-/* What a voter writes to disk when it has prepared the migration from etcd. `plan` is the id of
- * that migration, the same at all voters. All zero: nothing is prepared. */
-struct tn__takeover_record {
-    uint8_t plan[TN_TAKEOVER_PLAN_BYTES];
-    /* Hash of this voter's summary of its etcd files, without the auth token secret. */
-    uint64_t own;
 };
 
 struct tn__takeover_plan {

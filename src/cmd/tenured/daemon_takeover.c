@@ -16,6 +16,7 @@
 #include "os/file_posix.h"
 #include "start/directory.h"
 #include "start/fence.h"
+#include "start/takeover.h"
 
 /*
  * Minimum time between log messages that differ only in why a member is not connected. That reason
