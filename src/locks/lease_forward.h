@@ -42,6 +42,7 @@
 #include "base/feature_level.h"
 #include "base/roster.h"
 #include "locks/lease_forward_note.h"
+#include "locks/lease_waiters.h"
 
 /* Operations in flight at one member. Those that only look get half of them. */
 #define TN_FORWARD_ENTRIES_DEFAULT (1U << 16)
@@ -189,11 +190,6 @@ void tn__forward_gone(struct tn__forward *forward, const struct tn__forward_call
 /* A note of which tn__forward_is_note() is true has arrived. False: it is not valid. */
 bool tn__forward_receive(struct tn__forward *forward, tn_node_id from, struct tn__span note,
                          tn_time now);
-
-/* The reply of a node that has no client port, and so no clients. Empty: the note needs none.
- * `leases` may be NULL. */
-struct tn__span tn__forward_decline(uint8_t bytes[TN_FORWARD_NOTE_BYTES_MAX], struct tn__span note,
-                                    const struct tn_lease *leases, bool has_store, tn_time now);
 
 /* Send the result of read_keys() to the origin: OK, HELD, UNAUTHORIZED or FORBIDDEN. `number` and
  * `sent` are those of the request. */

@@ -18,6 +18,7 @@
  * origin, the caller's cookie the request's number, and `version` its `sent`. */
 #include "base/assert.h"
 #include "lease/quorum.h"
+#include "locks/lease_forward_decline.h"
 #include "locks/lease_forward_internal.h"
 
 static struct tn__forward_reply

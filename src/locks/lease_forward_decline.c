@@ -1,6 +1,7 @@
-/* The replies that need no lock service, so that a node without a client port can give them: see
- * lease_forward.h. */
-#include "locks/lease_forward_internal.h"
+/* See lease_forward_decline.h. */
+#include "locks/lease_forward_decline.h"
+
+#include "lease/lease_query.h"
 
 struct tn__forward_reply tn__forward_query_reply(const struct tn_lease *leases,
                                                  const struct tn__forward_request *request,

@@ -2,7 +2,6 @@
  *
  *   lease_forward.c          the table, timers, and the operations of an origin     C12-C14 C16
  *   lease_forward_check.c    the checks for the other kind of lock
- *   lease_forward_decline.c  the replies of a node without a client port
  *   lease_forward_search.c   an acquire that looks for itself                       C15
  *   lease_forward_ends.c     releases at all members, and operators that wait       C20 C21
  *   lease_forward_serve.c    the owner's replies                                    C16 C17 */
@@ -109,11 +108,6 @@ void tn__forward_finish(struct tn__forward *forward, struct tn__forward_entry *e
                         tn_node_id from, const struct tn__forward_reply *reply);
 
 /* ---- lease_forward_check.c --------------------------------------------------------------- */
-
-/* This member's reply to QUERY. */
-struct tn__forward_reply tn__forward_query_reply(const struct tn_lease *leases,
-                                                 const struct tn__forward_request *request,
-                                                 bool has_store, tn_time now);
 
 /* Another member has sent QUERY or STALL. */
 void tn__forward_check_serve(struct tn__forward *forward, tn_node_id from,

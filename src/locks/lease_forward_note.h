@@ -29,7 +29,7 @@
 #define TN_LOCKS_LEASE_FORWARD_NOTE_H
 
 #include "base/note_kinds.h"
-#include "locks/lease_waiters.h"
+#include "locks/lock_values.h"
 
 #define TN_FORWARD_CLIENT_BYTES_MAX 255U /* a name in a certificate: a DNS name */
 #define TN_FORWARD_TOKEN_BYTES_MAX 500U

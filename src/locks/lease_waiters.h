@@ -4,14 +4,7 @@
 
 #include <stdint.h>
 
-#include "base/span.h"
 #include "locks/lease_clients.h"
-
-/* A client that waits for a lock. The strings are valid until the set of clients changes. */
-struct tn__lease_waiter {
-    struct tn__span label;
-    struct tn__span address;
-};
 
 /* List up to `capacity` clients that wait for the lock `name`, in queue order. Returns how many. */
 uint32_t tn__lease_waiters(const struct tn__lease_clients *clients, uint8_t table, const char *name,

@@ -11,7 +11,7 @@
  * The replica may not be entered from within itself. What callbacks of the program and the client
  * API ask for inside a step waits in `requests` and is carried out right after that step. */
 #define _GNU_SOURCE
-#include "locks/lease_forward.h"
+#include "locks/lease_forward_decline.h"
 #include "node/node_internal.h"
 #include "node/node_level.h"
 

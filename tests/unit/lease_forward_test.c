@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "locks/lease_forward_decline.h"
 #include "lease/lease_intervals.h"
 #include "lease/lease_view.h"
 #include "locks/lease_forward_internal.h"
