@@ -4,7 +4,7 @@
 
 #include "api/port/api.h"
 #include "api/v1/api_lock_terms.h"
-#include "locks/lock_words.h"
+#include "locks/server/lock_service_words.h"
 
 #define MILLISECONDS_MAX (TN__CLIENT_TTL_NS_MAX / TN_MILLISECOND)
 #define TTL_MS_MIN (TN__CLIENT_TTL_NS_MIN / TN_MILLISECOND)

@@ -5,7 +5,7 @@
 
 #include "api/port/api.h"
 #include "base/assert.h"
-#include "locks/lock_words.h"
+#include "locks/server/lock_service_words.h"
 #include "node/node_conditions.h"
 
 _Static_assert(TN_FEATURE_KIND_CHECKS == 6, "a sentence names this level");

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "locks/lock_words.h"
+#include "locks/server/lock_service_words.h"
 #include "service/etcd_stall.h"
 #include "sim/jobs/jobs_internal.h"
 
