@@ -46,7 +46,9 @@ static struct tn__world_options choose_world(struct tn__harness_cluster *cluster
         .lease = {.tables_count = 1, .tables = {{.proposer_ns = TN_SECOND / 2, .names_max = 16}}},
     };
     options.seed = tn__random_next(random);
-    options.checkpoint_bytes = 1536ULL << tn__random_below(random, 4);
+    /* Most faults of load() and of pinned files show only when a member loads another one's state.
+     * A short log makes that frequent. Below one block, they are found no sooner. */
+    options.checkpoint_bytes = (uint64_t)options.block_bytes << tn__random_below(random, 4);
     options.keep_slots = 4 * tn__random_below(random, 3);
     return options;
 }
