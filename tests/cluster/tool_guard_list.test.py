@@ -232,6 +232,18 @@ def an_unknown_outcome():
     fake.stop()
 
 
+def an_empty_answer():
+    fake = FakeServer(None, other=(200, {}))
+    env = cluster.environment(TENURE_LOCK_KEY="job/1f", TENURE_LOCK_TOKEN="7",
+                              TENURE_ENDPOINTS=fake.endpoint)
+    got = run([TENURE, "put", "/a", "1", "--guard"], env=env)
+    suite.check("an_empty_answer_is_no_failed_guard",
+                got[0] == 1 and "may have been done" in got[2], got)
+    got = run([TENURE, "watch", "--list", "/a", "--duration", "10s"], env=env)
+    suite.check("and_no_list", got[:2] == (1, "") and "without a revision" in got[2], got[::2])
+    fake.stop()
+
+
 def missing_rights(server):
     for words in ("user add root:pw", "user grant root root", "user add ann:pw", "role add app",
                   "role grant app readwrite /app/ --prefix", "user grant ann app", "auth enable"):
@@ -344,6 +356,7 @@ def no_server(server):
 
 def main():
     an_unknown_outcome()
+    an_empty_answer()
     if not shutil.which("etcd"):
         suite.skip("the same against etcd", "no etcd here")
     for program in filter(None, (TENURED, shutil.which("etcd"))):

@@ -98,8 +98,14 @@ static int read_page(struct tn__tool *tool, const struct tn__key_watch *watch,
             return tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", failure.why);
         }
         if (is_answered && !tn__is_refusal(answer.status, answer.json)) {
-            *pairs = answer.json;
-            return TN_CMD_DONE;
+            if (tn__json_revision(answer.json) > 0) {
+                *pairs = answer.json;
+                return TN_CMD_DONE;
+            }
+            json_decref(answer.json);
+            return tn__tool_fail(tool, TN_CMD_FAILED, "malformed",
+                                 "%s answers a read without a revision: check --endpoints",
+                                 caller->nodes[caller->current].endpoint);
         }
         if (is_answered) {
             enum tn__answer_reason reason = tn__reason_of(answer.json);
