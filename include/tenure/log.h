@@ -196,6 +196,19 @@ enum tn_log_message_flag {
     TN_LOG_FLAG_DIVERGED = 4, /* HEARTBEAT: C3, a majority's chain differs from the receiver's */
 };
 
+/* The meaning of `count` depends on the kind. It is 0 in the kinds that are not named here.
+ *
+ *   ASSIGNED, REFUSED     The number of proposals, from `id` on: 1 to TN_LOG_RUN_MAX.
+ *   HEARTBEAT             0 in a group without witnesses. Otherwise `count >> 1` is a member set:
+ *                         the full members that keep up, or have stored each committed slot (X5).
+ *                         Bit 0 is only for a witness that gets configurations in the entries. It
+ *                         is their field `recorded` (struct tn_log_configurations).
+ *   STATUS_QUERY, STATUS  The sender's settings (G7). Bits 0 to 3 have the binary logarithm of
+ *                         `window_slots`, bits 4 and 5 the mode, and the higher bits the index of
+ *                         the lease table.
+ *   PREPARE               The log machine sends 0. From feature level 3 on, a node of node.h writes
+ *                         its settings here if a lease elects the group's leader. The receiving
+ *                         node clears them before its log machine gets the message. */
 struct tn_log_message {
     uint64_t after;         /* out: send it when this write is durable; 0: at once */
     tn_member_set to;       /* out: the receivers; may include this node itself */
@@ -204,7 +217,7 @@ struct tn_log_message {
     uint8_t flags;          /* enum tn_log_message_flag */
     uint8_t from;           /* in: index of the sender */
     uint8_t reason;         /* REFUSED: enum tn_log_reason */
-    uint32_t count;         /* ASSIGNED, REFUSED: how many proposals */
+    uint32_t count;         /* see above */
     uint32_t entries_first; /* out: in effects->entries; in: in event->entries */
     uint32_t entries_count;
     struct tn_log_ballot ballot;
