@@ -1325,11 +1325,12 @@ class Client:
 
             if server.is_unfit(timeout, connection):  # it would call each name free
                 raise _Transient("no_quorum", f"{server.endpoint} has no quorum, or no vote")
-            holders = []
+            holders, lacks_member = [], False
             for one in [table] if table else get("/v1/status", _stated_settings).tables:
                 who = get("/v1/who", _check_answer, name=name, table=one, ask="1")
                 who = who or get("/v1/who", name=name, table=one)  # 0.4.0 refuses `ask`
                 label = who.get("holder", {}).get("label", "")
+                lacks_member |= bool(who.get("missing"))
                 if who["state"] != "free" and label != _CHECK_LABEL:
                     holders.append(Holder(label, who.get("token", 0), one))
             # A read of keys would open the store of a cluster that does not use it.
@@ -1338,7 +1339,19 @@ class Client:
                 keys, _ = self._post(connection, "/v3/kv/range", {
                     **_keys_below(prefix), "sort_target": "CREATE", "sort_order": "ASCEND"})
                 holders += _durable_holders(prefix, keys.get("kvs", []))
+            if not holders and lacks_member and not is_free_at_majority(get):
+                raise _Transient("no_quorum", f'{server.endpoint} knows no holder of "{name}", but '
+                                              "a member that does not answer may have one")
             return holders
+
+        def is_free_at_majority(get: Callable) -> bool:
+            """A member that has just started, or is cut off from the owner, has not learned of it.
+            The acceptors answer only about the first table."""
+            status = get("/v1/status", _check_answer)
+            plain = get("/v1/plain", _check_answer, name=name)
+            is_first = not table or table in [one["name"] for one in status.get("tables", [])[:1]]
+            return not (status.get("restart_wait_ms") or plain.get("restarting") or
+                        is_first and plain.get("in_use"))
 
         timeout = _WAIT_MAX if self.timeout is None else self.timeout
         return server.call(timeout, read, server.reuse(timeout, len(self.servers) == 1))

@@ -199,6 +199,22 @@ def who_lists_the_holders_of_each_kind(name, kind):
     assert failure_of(tenure.Client(cut_off.endpoint).who, name).code == "no_quorum"
 
 
+def who_does_not_call_the_name_of_a_silent_owner_free(name, _kind):
+    """The fake answers each GET with the same object."""
+    silent = {"tables": [{"name": "names"}, {"name": "leader"}], "state": "free", "missing": ["b"],
+              "in_use": False}
+    for fields, unknown in (({}, []), ({"in_use": True, "missing": []}, []),
+                            ({"in_use": True}, [None, "names"]),
+                            ({"restarting": True}, [None, "names", "leader"]),
+                            ({"restart_wait_ms": 900}, [None, "names", "leader"])):
+        client = tenure.Client(FakeServer(None, page={**silent, **fields}).endpoint)
+        for table in (None, "names", "leader"):
+            if table in unknown:
+                assert failure_of(lambda: client.who(name, table=table)).code == "no_quorum"
+            else:
+                assert client.who(name, table=table) == [], (fields, table)
+
+
 def the_variables_of_the_tool_are_read(name, _kind):
     fake = Answers(lambda body: (200, granted()))
     fake.other = 200, {"token": "t"}
@@ -262,6 +278,7 @@ def main():
         *python_lock_uses.OF_CLIENTS, a_child_does_not_keep_the_wait_of_a_dead_parent,
         the_end_of_the_program_releases_its_lock, an_error_can_be_sent_to_another_process,
         acquire_returns_true, who_lists_the_holders_of_each_kind,
+        who_does_not_call_the_name_of_a_silent_owner_free,
         wrong_types_get_advice, daemon_threads_end_quietly_and_keep_their_locks],
         "lock", Locks(server.endpoints))
     signal.signal(signal.SIGPIPE, signal.SIG_IGN)  # for the fake server
