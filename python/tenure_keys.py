@@ -32,9 +32,9 @@ import weakref
 from typing import Any, Callable, Dict, Iterable, Iterator, List, NamedTuple
 
 from tenure import (_SIGNAL_DELAY_MAX, _WAIT_MAX, Client, DurableLock, Error, Holding, LockLost,
-                    _answer, _base64, _check_answer, _check_seconds, _connect, _Connection,
-                    _decode, _DurableClaim, _GatewayError, _interruptible, _Latch, _log, _printable,
-                    _Server, _StreamResponse, _Thread, _Transient, now)
+                    _answer, _AskAgain, _base64, _check_answer, _check_seconds, _connect,
+                    _Connection, _decode, _DurableClaim, _GatewayError, _interruptible, _Latch,
+                    _log, _printable, _Server, _StreamResponse, _Thread, _Transient, now)
 
 __all__ = ["DELETE", "LIST_BEGIN", "LIST_END", "MISSING", "PUT", "Compacted", "Conflict", "Delete",
            "Event", "Guard", "Keys", "Kind", "Listing", "OutcomeUnknown", "Pair", "Put", "Watch"]
@@ -668,7 +668,7 @@ class _Follower:
         self._failures, self._replacements, self._has_warned = 0, 0, False
 
     def _follow(self) -> None:
-        """The end of one stream is routine, and gets no warning."""
+        """The end of one stream, as at a member that stops, is routine, and gets no warning."""
         endpoints, count = self.call.client._endpoints, len(self.call.client.servers)
         server = next(endpoints.each())
         while not self.call.stop.is_set:
@@ -678,8 +678,9 @@ class _Follower:
             except _FAILURES as error:
                 if self.call.stop.is_set:  # close() has cut the connection
                     return
-                is_routine = self._failures == 0 and not isinstance(error, (socket.timeout, Error))
-                if not is_routine and not self._has_warned:
+                is_end = (isinstance(error, _AskAgain) or
+                          not isinstance(error, (socket.timeout, Error)))
+                if (self._failures > 0 or not is_end) and not self._has_warned:
                     self._has_warned = True
                     _log.warning("the watch may be out of date: %s; trying again",
                                  _reason(server, error))

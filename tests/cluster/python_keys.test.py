@@ -69,6 +69,11 @@ class Store(etcd_servers.Store):
                     if one["leader"] != one["header"]["member_id"])
 
 
+class NoAnswer(Answer):
+    def encode(self):
+        return b""
+
+
 class Client(socket.socket):
     """The proxy's end of a connection."""
     is_stream = is_dead = False
@@ -253,7 +258,7 @@ def a_write_is_sent_once(name, store):
             Answer(504, {"error": "timeout", "message": "late"}, True),
             Answer(502, {"code": 14, "message": "no leader"}, True),
             Answer(503, {"code": 14, "message": "etcdserver: request timed out"}, True),
-            CutAfter(b"HTTP/1.1"))):
+            CutAfter(b"HTTP/1.1"), NoAnswer(0, "", True))):
         keys = keys_at(proxy.endpoint, store.hosts[1], user="ann", password="secret")
         keys.get(name)  # the write gets a kept connection
         proxy.once(action, is_write)
@@ -389,19 +394,19 @@ def a_watch_replaces_a_dead_stream(name, store):
     assert any("may be out of date" in text for text in warnings.texts), warnings.texts
 
 
-def a_quiet_watch_stays_in_touch(name, store):
-    """Other keys change, so each check compares the range."""
-    proxy = Proxy(store.hosts[0])
-    fill(store.keys, [f"{name}/a", f"{name}/b"])
+def a_quiet_watch_keeps_its_stream(name, store):
+    """Another key has changed, so the check compares the range. This server reports no progress."""
+    proxy, keys = Proxy(store.spare), keys_at(store.spare)
+    fill(keys, [f"{name}/a", f"{name}/b"])
     watch = keys_at(proxy.endpoint).watch(f"{name}/", prefix=True)
     listed(watch)
-    store.keys.write([Put(f"{name}/a", ""), Delete(f"{name}/b"), Put(f"{name}/c", "")])
+    keys.write([Put(f"{name}/a", ""), Delete(f"{name}/b"), Put(f"{name}/c", "")])
     take(watch, 3)
-    store.keys.put(name, "")
+    keys.put(name, "")
     proved_at = watch._follower.current_at
     proxy.cut()
-    assert wait_for(lambda: watch._follower.current_at > proved_at, PATIENCE / 2)
-    assert watch.next(0) is None
+    assert wait_for(lambda: watch._follower.current_at > proved_at)
+    assert proxy.count("/v3/watch") == 2 and watch.next(0) is None
 
 
 def a_compaction_makes_a_watch_list_anew(name, store):
@@ -516,10 +521,10 @@ USES = [
     a_list_has_one_revision, a_page_is_bounded, a_write_is_sent_once, a_refused_write_goes_on,
     a_call_ends_in_time_or_by_ctrl_c, a_guard_stands_for_one_grant, a_forced_unlock_ends_the_guard,
     an_expiry_ends_the_guard_and_its_keys, a_watch_lists_and_follows,
-    a_watch_replaces_a_dead_stream, a_quiet_watch_stays_in_touch,
+    a_watch_replaces_a_dead_stream,
     a_compaction_makes_a_watch_list_anew, progress_keeps_a_watch_ahead_of_compactions,
-    a_store_that_has_gone_back_is_listed_anew, a_full_store_refuses_a_write,
-    calls_and_watches_work_with_certificates,
+    a_store_that_has_gone_back_is_listed_anew, a_quiet_watch_keeps_its_stream,
+    a_full_store_refuses_a_write, calls_and_watches_work_with_certificates,
     each_change_comes_once_while_a_member_fails,  # it stops a member
     a_login_is_renewed_and_has_its_rights]  # the last: it turns authentication on
 
