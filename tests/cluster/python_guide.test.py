@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""The type stubs agree with the modules and with the guides' programs. The guide's examples of a
-single try and of keys run as printed."""
-# packages: python3-etcd3gw mypy
+"""The type stubs agree with the modules and with the guides' programs. The guide's example of a
+single try runs as printed."""
+# packages: mypy
 # build: plain
 # timeout: 300
 import pathlib
@@ -46,10 +46,10 @@ def check_stubs():
         return
     modules = [path.stem for path in (SOURCE / "python").glob("*.py")]
     suite.check("the_stubs_agree_with_the_modules", *python("-m", "mypy.stubtest", *modules))
-    for path in (SOURCE / "docs/guides").glob("python*.md"):
+    guides = SOURCE / "docs/guides"
+    for path in [*guides.glob("python*.md"), guides / "coordination.md"]:
         blocks = re.findall(r"^```python\n(.*?)^```$", path.read_text(), re.M | re.S)
-        text = "\n".join(blocks).replace("import Etcd3Client", "import Etcd3Client  # type: ignore")
-        (SCRATCH / f"{path.stem}.py").write_text(text)
+        (SCRATCH / f"{path.stem}.py").write_text("\n".join(blocks))
     (SCRATCH / "mistakes.py").write_text(MISTAKES)
     suite.check("mypy_accepts_the_guides_and_finds_mistakes", *python(
         "-m", "mypy", "--strict", *SCRATCH.glob("*.py"), SOURCE / "examples/leader.py"))
@@ -63,13 +63,6 @@ def main():
         seen = [program(text)]
     seen.append(program(text))
     suite.check("a_try_works_only_with_the_lock", seen == [(0, "", ""), (0, "works\n", "")], seen)
-    if python("-c", "import etcd3gw")[0]:
-        seen = python("-c", replaced(GUIDE.block("Etcd3Client"), "2379",
-                                     str(server.client_ports[0])))
-        suite.check("etcd3gw_reads_writes_and_watches",
-                    seen == (True, "[b'slow']\nTrue\nb'fast'\n"), seen)
-    else:
-        suite.skip("keys", "there is no etcd3gw (Debian's package python3-etcd3gw)")
     check_stubs()
 
 

@@ -35,16 +35,6 @@ def await_output(host, log, text):
     eventually(f"{log} ends with {text}", lambda: host.path(log).read_text().endswith(text))
 
 
-@WATCH.tests("In a shell script")
-def a_script_sees_the_changes_between_its_read_and_its_watch(world, host):
-    world.sh(host, "tenure put /config/limit 100")
-    first, *rest = WATCH.block("jq -r").splitlines()
-    changes = "tenure put /config/limit 200; tenure del /config/limit >/dev/null"
-    script = world.background(host, "\n".join([first, changes, rest[0], f"exec {rest[1]}"]), "sh")
-    await_output(host, "sh", WATCH.outputs[1])
-    script.kill()
-
-
 @WATCH.tests("In Go")
 def the_go_example_reads_again_after_a_compaction(world, host):
     source = cluster.SOURCE / "examples/go"
@@ -144,14 +134,15 @@ def an_encrypted_backup_is_restored(world, _host):
                               f"{BACKUP.inline('tenure restore -')} --data-dir restored"))
 
 
-@LEADER.tests("In Python")
+@LEADER.tests()
 def a_follower_finds_the_address_of_the_leader(world, _host):
     def await_address(command, address):
         eventually(f"c finds {address}", lambda: world.sh(c, command) == address)
 
     a, b, c = world.members
-    lock, who = LEADER.block("--label"), LEADER.block("who scheduler")
-    first, second = LEADER.outputs[0], "10.0.0.2:8080\n"
+    lock = "tenure lock --label 10.0.0.1:8080 scheduler -- run-scheduler"
+    who = LEADER.block("who scheduler")
+    first, second = "10.0.0.1:8080\n", "10.0.0.2:8080\n"
     for host in (a, b):
         host.write("/usr/local/bin/run-scheduler", "#!/bin/sh\nexec sleep 600\n", 0o755)
     one = world.background(a, f"exec {lock}", "lock.log")
@@ -166,33 +157,27 @@ def a_follower_finds_the_address_of_the_leader(world, _host):
     two.terminate()
     await_address(who, "")
 
-    lead = LEADER.inline('client.lead("reports", label="10.0.0.1:8080")')
     world.sh(a, "tenure cert scheduler --role root")
     shutil.copy(cluster.SOURCE / "python/tenure.py", a.path("tenure.py"))
-    a.write("lead.py", f"""import time, tenure
+    a.write("lead.py", """import time, tenure
 client = tenure.Client("localhost:2379", ca="scheduler/cluster-ca.pem",
                        certificate="scheduler/client.pem", key="scheduler/client.key")
 while True:
     try:
-        with {lead} as lock:
+        with client.lead("reports", label="10.0.0.1:8080") as lock:
             while lock.held():
                 time.sleep(0.1)
     except tenure.LockLost:
         pass
 """)
     three = world.background(a, "exec python3 lead.py", "/var/log/lead.log")
-    await_address(LEADER.block("--table leader"), first)
+    await_address(replaced(who, "scheduler", f"reports {LEADER.inline('--table leader')}"), first)
     path = LEADER.inline("GET /v1/who?name=reports&table=leader&ask=1").removeprefix("GET ")
     eventually("HTTP has the label", lambda: first == world.sh(
         a, "curl -sf --cacert scheduler/cluster-ca.pem --cert scheduler/client.pem --key "
            f"scheduler/client.key 'https://c.example:2379{path}' | jq -r .holder.label"))
-    eventually("the text names the table", lambda: LEADER.inline("table leader:")
-               in world.sh(c, "tenure who reports"))
+    eventually("the text names the table", lambda: "table leader:" in world.sh(c, "tenure who reports"))
     three.kill()
-
-    four = world.background(b, f"exec {replaced(lock, 'lock', 'lock --durable')}", "lock.log")
-    await_address(replaced(who, ".holder.label", LEADER.inline(".durable.holders[0].label")), first)
-    four.terminate()
 
 
 @LEADER.tests("In Go")
@@ -220,12 +205,12 @@ func watch(client *clientv3.Client, _ string) error {{
 def a_key_ends_with_its_program(world, host):
     program = world.background(host, replaced(TTL.block("lease grant"), "tenure lease keep",
                                               "exec tenure lease keep"), "lease.log")
-    eventually("it is listed", lambda: world.sh(host, TTL.block("--prefix")) == TTL.outputs[0])
+    eventually("it is there", lambda: world.sh(host, "tenure get /maintenance") == "on")
     program.kill()
-    eventually("it is gone", lambda: world.sh(host, TTL.block("--prefix")) == "")
+    eventually("it is gone", lambda: world.attempt(host, "tenure get /maintenance")[0] == 3)
 
 
-@TTL.tests("The keep-alive must die with the service", "Register a service over HTTP")
+@TTL.tests("Register a service over HTTP")
 def a_service_registers_over_http(world, host):
     def lists(expected):
         listed = world.sh(host, "node list.mjs 2>/var/log/list.log")
@@ -306,7 +291,6 @@ def main():
     start_server(world, host)
     go = ["go", "/usr/share/gocode/src/go.etcd.io/etcd/clientv3"]
     for step, needs in (
-            (a_script_sees_the_changes_between_its_read_and_its_watch, ["jq"]),
             (the_go_example_reads_again_after_a_compaction, go),
             (a_transaction_writes_only_if_its_condition_holds, []),
             (no_update_of_a_json_value_is_lost, ["jq"]),

@@ -20,6 +20,7 @@ GUIDES_WITHOUT_RECIPE = {f"guides/{name}.md" for name in (
     "usage",  # tests/cluster/report.test.py and screen.test.py
     "data_differs",  # tests/cluster/data_differs.test.py
     "export",  # tests/install/tutorial.test.py
+    "coordination",  # tests/cluster/coordination.test.py
     "c_client",  # tests/cluster/client_guide.test.py
     "javascript",  # Debian does not have the package etcd3
     "patroni",  # make patroni
@@ -30,7 +31,7 @@ GUIDES_WITHOUT_RECIPE = {f"guides/{name}.md" for name in (
 BLOCKS_WITHOUT_RECIPE = {
     "concepts/lease_times.md": ["tenured --table"],  # tests/cluster/lock.test.py
     "guides/audit_log.md": ["[Service]"],  # a setting of the journal, and none of tenure
-    "guides/python.md": ["except tenure.LockTaken", "Etcd3Client"],  # python_guide.test.py
+    "guides/python.md": ["except tenure.LockTaken"],  # python_guide.test.py
     "guides/state_machine.md": ["int main(", "for i in a b c"],  # tests/install
     "guides/three_machines.md": ["make install", "make deb"],  # tests/install
 }
@@ -73,7 +74,7 @@ TITLES_WITHOUT_RECIPE = {
     ],
     "guides/python.md": [
         "A lost lock", "A server that is stopped", "TLS",  # tests/cluster/python.test.py
-        "Skip the work if the lock is taken", "Read and write keys",  # python_guide.test.py
+        "Skip the work if the lock is taken",  # python_guide.test.py
     ],
     "guides/sites.md": [
         "What a request costs",  # bench/sites.py
