@@ -3019,8 +3019,7 @@ class _DurableClaim(_ServerClaim):
         self._lease = 0  # 0: there is none
         self._has_put = False  # the key may exist
         # It is revoked once the own key exists, which the key of an outer plain lock would block.
-        self._former_lease = max((one.place_lease for one in self._outer_locks if one.table != ""),
-                                 default=0)
+        self._former_lease = max((one.place_lease for one in self._outer_locks), default=0)
         # The create_revisions of earlier writers that may still exist. None: they are not read yet.
         self._writers: list[int] | None = None
         self._late: list[_Home] = []  # outstanding renewals, the oldest first

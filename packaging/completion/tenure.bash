@@ -37,7 +37,7 @@ _tenure() {
     lease | quota) options+=" --leases-of" ;;
     du) options+=" --limit --delimiter" ;;
     get) options+=" --prefix --rev --limit --keys-only --serializable" ;;
-    put) options+=" --lease --guard" ;;
+    put) options+=" --lease --guard --ends-with-guard" ;;
     del) options+=" --prefix --guard" ;;
     txn) options+=" --guard" ;;
     role) options+=" --prefix" ;;

@@ -78,7 +78,7 @@ struct tn__guard {
  * _TABLE. */
 struct tn__guard_lease {
     uint64_t token;    /* 0: none is offered; the variable is empty then */
-    int64_t key_lease; /* of the lock's key in the durable queue; 0: likewise */
+    int64_t key_lease; /* of a plain lock's key in the durable queue; 0: likewise */
     char key_suffix[TN_DURABLE_SUFFIX_BYTES]; /* follows TENURE_LOCK_NAME; "": a plain lock */
     char endpoint[TN_GUARD_ENDPOINT_BYTES];
     char table[TN_NAME_BYTES_MAX + 1];

@@ -40,7 +40,7 @@ URLS = [f"https://{MEMBERS.endpoint(index)}" for index in range(3)]
 AS_APP = cluster.environment(
     TENURE_ENDPOINTS=",".join(URLS), TENURE_CA="app/cluster-ca.pem", TENURE_CERT="app/client.pem",
     TENURE_KEY="app/client.key", PYTHONPATH=SOURCE / "python", PYTHONUNBUFFERED="1",
-    PATH=f"{SCRATCH}:{TENURE.parent}:{os.environ['PATH']}")
+    PATH=f"{SCRATCH}:{BUILD}/bin:{os.environ['PATH']}")
 suite = tap.Suite()
 
 

@@ -120,8 +120,9 @@ WRITES = ((["put", "/p", "1"], ""), (["put", "/p", "-"], "2"), (["del", "/p"], "
 
 def a_holder_writes(server):
     holder, lock = hold(server, "job")
-    server.check("the_key_is_that_of_the_lease",
-                 lock["TENURE_LOCK_KEY"] == f"job/{int(lock['TENURE_LOCK_LEASE']):x}", lock)
+    # An inner durable lock of the same name would revoke a lease in TENURE_LOCK_LEASE.
+    server.check("the_command_gets_the_key_but_no_lease",
+                 lock["TENURE_LOCK_KEY"].startswith("job/") and not lock["TENURE_LOCK_LEASE"], lock)
     got = [server.run(*words, "--guard", typed=typed, **lock) for words, typed in WRITES]
     server.check("guarded_writes_print_the_usual",
                  got == [(0, "", ""), (0, "", ""), (0, "1\n", ""), (0, "0\n", ""),
@@ -153,8 +154,10 @@ def a_holder_writes(server):
     server.expect("and_leaves_get_alone", ["get", "job"], 0, out="1", TENURE_GUARD="1")
     server.check("refusals_write_nothing", server.revision() == before)
 
-    server.expect("a_service_registers", ["put", "--guard", "--lease", lock["TENURE_LOCK_LEASE"],
-                                          "/service", "here"], 0, **lock)
+    server.expect("a_service_registers", ["put", "--ends-with-guard", "/service", "here"], 0,
+                  **lock)
+    server.expect("a_key_has_one_lease", ["put", "--ends-with-guard", "--lease", "1", "/a", "1"], 2,
+                  err="leave one of them out", **lock)
     server.expect("and_is_found", ["get", "/service"], 0, out="here")
     holder.stop()
     server.expect("until_the_release", ["get", "/service"], 3)
@@ -165,7 +168,7 @@ def writes_nothing(server, name, lock, why):
     server.run("txn", typed="put /p 0\nput /t 0")
     before = server.revision()
     writes = (*WRITES, (["txn"], "if value /t = 0\nput /t 1"),
-              (["put", "/p", "1", "--lease", lock["TENURE_LOCK_LEASE"]], ""))
+              (["put", "/p", "1", "--ends-with-guard"], ""))
     got = [server.run(*words, "--guard", typed=typed, **lock) for words, typed in writes]
     server.check(f"{name}_each_write_is_status_5",
                  all(one[:2] == (5, "") and why in one[2] for one in got), got)
@@ -177,8 +180,8 @@ def writes_nothing(server, name, lock, why):
 
 def a_frozen_holder(server):
     holder, lock = hold(server, "frozen", "--durable", "--ttl", "3s")
-    server.expect("a_second_service_registers", ["put", "--guard", "/service", "here", "--lease",
-                                                 lock["TENURE_LOCK_LEASE"]], 0, **lock)
+    server.expect("a_second_service_registers", ["put", "--ends-with-guard", "/service", "here"], 0,
+                  **lock)
     cluster.freeze(holder.process)
     successor, next_lock = hold(server, "frozen")
     server.expect("its_key_ends_at_the_expiry", ["get", "/service"], 3)

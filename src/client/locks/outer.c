@@ -23,12 +23,11 @@ json_t *tn__outer_read(void)
     }
     const char *name = variable("TENURE_LOCK_NAME");
     if (*name != '\0') {
-        const char *table = variable("TENURE_LOCK_TABLE");
-        const char *lease = *table != '\0' ? variable("TENURE_LOCK_LEASE") : "";
-        json_t *lock =
-            json_pack("{s:s, s:s, s:s, s:s, s:s*}", "name", name, "table", table, "token",
-                      variable("TENURE_LOCK_TOKEN"), "endpoint", variable("TENURE_LOCK_ENDPOINT"),
-                      "lease", *lease != '\0' ? lease : NULL);
+        const char *lease = variable("TENURE_LOCK_LEASE");
+        json_t *lock = json_pack(
+            "{s:s, s:s, s:s, s:s, s:s*}", "name", name, "table", variable("TENURE_LOCK_TABLE"),
+            "token", variable("TENURE_LOCK_TOKEN"), "endpoint", variable("TENURE_LOCK_ENDPOINT"),
+            "lease", *lease != '\0' ? lease : NULL);
         if (lock == NULL) { /* bytes that are not UTF-8: no lock has such a name */
             json_decref(outer);
             return NULL;

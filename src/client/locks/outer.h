@@ -3,10 +3,7 @@
  * The command finds its lock in TENURE_LOCK_NAME, _TABLE, _TOKEN, _ENDPOINT and _LEASE, and the
  * locks further out in TENURE_LOCK_OUTER, a JSON array of objects with these fields. A lock that is
  * held further out can never be granted to the inner call, so it is refused at once instead of
- * waited for. No option of `tenure` reads a variable of these names.
- *
- * An inner durable lock revokes the `lease` of an outer lock of its name, whose key would block it.
- * So only a plain lock has that field: a durable lock would end with its lease. */
+ * waited for. No option of `tenure` reads a variable of these names. */
 #ifndef TN_CLIENT_OUTER_H
 #define TN_CLIENT_OUTER_H
 

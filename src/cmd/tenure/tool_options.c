@@ -602,6 +602,8 @@ static const struct tn__flag option_table[] = {
             "under tenure lock --durable: write only if the\nstore finds that lock still held, "
             "else status 5",
             .commands = ON(TN_TOOL_PUT) | ON(TN_TOOL_DEL) | ON(TN_TOOL_TXN)),
+    TN_FLAG(SWITCH, "ends-with-guard", "as --guard, and delete the key when that lock ends",
+            .commands = ON(TN_TOOL_PUT)),
     TN_FLAG(NUMBER, "clients", "clients, each with one request at a time", .fallback = "1",
             .least = 1, .most = 1024, .commands = ON(TN_TOOL_BENCH)),
     TN_FLAG(NUMBER, "connections", "connections that the clients share [one for each]", .least = 1,

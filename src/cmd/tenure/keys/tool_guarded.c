@@ -89,6 +89,13 @@ static int check_puts(const struct tn__tool *tool, const struct tn__write_guard 
     return status;
 }
 
+/* The holder's key ends with the id of its lease. False: out of memory. */
+static bool attach_to_lock(json_t *put, const struct tn__write_guard *guard)
+{
+    int64_t lease = tn__durable_lease_in(guard->key, strlen(guard->key));
+    return json_object_set_new(put, "lease", json_integer(lease)) == 0;
+}
+
 /* Replace the answer of the transaction by that of its operation. That one lacks most of the
  * header. */
 static int unwrap(const struct tn__tool *tool, const struct tn__write_guard *guard,
@@ -119,7 +126,8 @@ static int unwrap(const struct tn__tool *tool, const struct tn__write_guard *gua
 int tn__tool_write(struct tn__tool *tool, enum tn__tool_write_kind kind, json_t *request,
                    struct tn__call_answer *answer)
 {
-    if (!tn__flag_switch(&tool->options, "guard")) {
+    bool ends = kind == TN_TOOL_WRITE_PUT && tn__flag_switch(&tool->options, "ends-with-guard");
+    if (!ends && !tn__flag_switch(&tool->options, "guard")) {
         return tn__tool_change(tool, kinds[kind].path, request, answer);
     }
     *answer = (struct tn__call_answer){0};
@@ -132,6 +140,10 @@ int tn__tool_write(struct tn__tool *tool, enum tn__tool_write_kind kind, json_t 
     if (status != TN_CMD_DONE) {
         json_decref(operation);
         return status;
+    }
+    if (ends && operation != NULL && !attach_to_lock(request, &guard)) {
+        json_decref(operation);
+        return tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
     }
     json_t *txn = json_pack("{s:o, s:[o], s:[o]}", "compare", tn__write_guard_compares(&guard),
                             "success", operation, "failure", tn__write_guard_read(&guard));

@@ -10,8 +10,8 @@
 
 enum tn__tool_write_kind { TN_TOOL_WRITE_PUT, TN_TOOL_WRITE_DEL, TN_TOOL_WRITE_TXN };
 
-/* As tn__tool_change(), but with the guard if --guard is given. A failed guard is the status
- * TN_TOOL_NOT_OWNER. */
+/* As tn__tool_change(), but with the guard if --guard or --ends-with-guard is given. A failed guard
+ * is the status TN_TOOL_NOT_OWNER. */
 int tn__tool_write(struct tn__tool *tool, enum tn__tool_write_kind kind, json_t *request,
                    struct tn__call_answer *answer);
 

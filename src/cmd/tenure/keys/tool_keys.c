@@ -105,6 +105,10 @@ int tn__tool_put(struct tn__tool *tool)
     if (lease_text != NULL && !tn__tool_parse_lease(lease_text, &lease, why)) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage", "--lease: %s", why);
     }
+    if (lease_text != NULL && tn__flag_switch(options, "ends-with-guard")) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                             "a key ends with --lease or with its guard: leave one of them out");
+    }
     bool typed = strcmp(options->arguments[1], "-") != 0;
     if (!typed && !tn__tool_input(tool, &value)) {
         return TN_CMD_FAILED;

@@ -120,11 +120,12 @@ static bool start_command(struct run *run)
 {
     const struct tn__tool_lock *lock = run->lock;
     struct tn__guard_lease lease = {.token = lock->keeper.client.token,
-                                    .key_lease = lock->keeper.client.lease,
                                     .has_former_names = lock->tool->sets_former_variables};
     if (lock->keeper.client.options.is_durable) {
         (void)tn__durable_suffix(lease.key_suffix, lock->keeper.client.options.mode,
-                                 lease.key_lease);
+                                 lock->keeper.client.lease);
+    } else {
+        lease.key_lease = lock->keeper.client.lease;
     }
     snprintf(lease.endpoint, sizeof(lease.endpoint), "%s", lock->keeper.calls->endpoint);
     snprintf(lease.table, sizeof(lease.table), "%s", lock->keeper.table);
