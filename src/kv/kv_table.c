@@ -234,8 +234,8 @@ static const struct tn__kv_row command_rows[] = {
     [TN_KV_UNRESERVE] = {&reservation_type, HEADER, .run = tn__kv_unreserve_seat},
     [TN_KV_TAKE] = {&reservation_type, HEADER, .run = tn__kv_take_seat},
 
-    [TN_KV_AUTH_ENABLE] = {&enabling_type, HEADER, tn__kv_enable_auth},
-    [TN_KV_AUTH_DISABLE] = {&no_fields_type, HEADER, tn__kv_disable_auth},
+    [TN_KV_AUTH_ENABLE] = {&enabling_type, HEADER, .run = tn__kv_enable_auth},
+    [TN_KV_AUTH_DISABLE] = {&no_fields_type, HEADER, .run = tn__kv_disable_auth},
     /* Ending the alarm CORRUPT may need a login, and a login may need a secret. */
     [TN_KV_NEW_SECRET] = {&tn__kv_new_secret_type, HEADER, tn__kv_run_new_secret,
                           .level = TN_FEATURE_NEW_SECRETS, .title = "a new secret",

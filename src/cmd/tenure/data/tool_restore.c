@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "backup/backup.h"
 #include "backup/group_backup.h"
 #include "backup/group_summary.h"
 #include "base/recoveries.h"
