@@ -82,8 +82,8 @@ class Program:
     def __init__(self, command):
         self.log = SCRATCH / secrets.token_hex(8)
         with self.log.open("w") as log:
-            self.process = cluster.start(command, cwd=SCRATCH, env=AS_APP, stdin=subprocess.PIPE,
-                                         stdout=log, stderr=log, start_new_session=True)
+            self.process = subprocess.Popen(command, cwd=SCRATCH, env=AS_APP, stdin=subprocess.PIPE,
+                                            stdout=log, stderr=log, start_new_session=True)
         programs.append(self)
 
     def __repr__(self):
@@ -163,9 +163,10 @@ def check_follow():
         lambda: all(repr(one) == FOLLOW.outputs[0] for one in followers))
     must("put", "/app/config/motto", "two  words\n")
     must("del", "/app/config/mode")
+    line_break = FOLLOW.inline("<U+000A>")
     yield "it_follows_the_changes", (
         have_settings(followers[:2], {"/app/config/motto": "two  words"}) and
-        have_settings(followers[2:], {"/app/config/motto": "two  words" + FOLLOW.inline("<U+000A>")}))
+        have_settings(followers[2:], {"/app/config/motto": f"two  words{line_break}"}))
 
 
 def check_leader():
@@ -174,7 +175,8 @@ def check_leader():
         return [(one.finish(), repr(one)) for one in finders] == [(0, address)] * len(LANGUAGES)
 
     def campaign(address):
-        return Program(["sh", "-c", "exec " + replaced(LEADER.block("--label"), "10.0.0.1", address)])
+        command = replaced(LEADER.block("--label"), "10.0.0.1", address)
+        return Program(["sh", "-c", f"exec {command}"])
 
     def queue_length():
         return len(must("get", "--prefix", "--keys-only", "/app/leader/").split())

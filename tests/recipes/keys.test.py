@@ -176,7 +176,8 @@ while True:
     eventually("HTTP has the label", lambda: first == world.sh(
         a, "curl -sf --cacert scheduler/cluster-ca.pem --cert scheduler/client.pem --key "
            f"scheduler/client.key 'https://c.example:2379{path}' | jq -r .holder.label"))
-    eventually("the text names the table", lambda: "table leader:" in world.sh(c, "tenure who reports"))
+    eventually("the text names the table", lambda:
+               "table leader:" in world.sh(c, "tenure who reports"))
     three.kill()
 
 
