@@ -32,9 +32,9 @@ import weakref
 from typing import Any, Callable, Dict, Iterable, Iterator, List, NamedTuple
 
 from tenure import (_SIGNAL_DELAY_MAX, _WAIT_MAX, Client, DurableLock, Error, Holding, LockLost,
-                    _answer, _AskAgain, _base64, _check_answer, _check_seconds, _connect,
-                    _Connection, _decode, _DurableClaim, _GatewayError, _interruptible, _Latch,
-                    _log, _printable, _Server, _StreamResponse, _Thread, _Transient, now)
+                    _answer, _AskAgain, _base64, _check_seconds, _connect, _Connection, _decode,
+                    _DurableClaim, _GatewayError, _interruptible, _Latch, _log, _printable, _Server,
+                    _StreamResponse, _Thread, _Transient, now)
 
 __all__ = ["DELETE", "LIST_BEGIN", "LIST_END", "MISSING", "PUT", "Compacted", "Conflict", "Delete",
            "Event", "Guard", "Keys", "Kind", "Listing", "OutcomeUnknown", "Pair", "Put", "Watch"]
@@ -371,7 +371,7 @@ class _Call:
         """A probe on the same connection finds a dead connection, and a frozen or stopping member.
         After the write is sent, only the server's own refusal leads to another attempt."""
         def send(server: _Server, end: float, connection: _Connection) -> _Json:
-            self._post(connection, "/version", None, end, _check_answer)
+            self._post(connection, "/version", None, end, _answer)
             _connect(connection, max(end - now(), 0.001))  # a proxy may have closed it
             if now() >= self._send_by:
                 raise socket.timeout("timed out")
