@@ -146,7 +146,9 @@ struct tn_holder {
  *
  * The result is a hint, and may be out of date at once: it gives no right to act. If the member
  * that has granted a plain lock does not answer, its holder is reported with an empty label. If no
- * member can tell whether the name is held, the error is TN_ERROR_TIMEOUT.
+ * member can tell whether the name is held, the error is TN_ERROR_TIMEOUT. In a table other than
+ * the first, a member that has just lost only its link to the owner can miss a new lock for some
+ * seconds.
  *
  * Errors: TN_ERROR_NOT_FOUND (the name has no holder). */
 TN_EXPORT int tn_client_holder(struct tn_client *client, const char *name, tn_time timeout_ns,

@@ -9,7 +9,9 @@
  *   /v1/plain      only if no holder was found, and a member has not answered
  *
  * The last request needs a majority. So a member that is cut off from a lock's owner, or has just
- * started and has not learned of it, never calls the name free. */
+ * started and has not learned of it, never calls the name free. That request covers only the first
+ * table. In another one, a member that reaches a majority but not the owner learns of a new lock
+ * only when a third member relays the owner's messages. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <stdio.h>
