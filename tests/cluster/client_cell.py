@@ -1,4 +1,4 @@
-"""What a row of client_trials.test.py can do with its client."""
+"""The list of the rows of client_trials.test.py, and what a row can do with its client."""
 import contextlib
 import itertools
 import os
@@ -8,7 +8,18 @@ from client_stage import ENDPOINTS, sockets_of
 from cluster import PATIENCE, wait_for
 from gateway import Gateway
 
+ROWS = []
+READS = ("get", "list", "who")
+WRITES = ("put", "write")
 numbers = itertools.count()
+
+
+def row(is_quick=False, not_at_etcd=None):
+    def add(trial):
+        trial.is_quick, trial.not_at_etcd = is_quick, not_at_etcd
+        ROWS.append(trial)
+        return trial
+    return add
 
 
 class DoesNotApply(Exception):
@@ -18,7 +29,7 @@ class DoesNotApply(Exception):
 class Cell:
     """One client in one row. Its keys and locks are below `prefix`, and `key` has a value.
 
-    A *call* is "read", "write", or a kind of lock, which is then taken and released."""
+    A *call* is one of READS or WRITES, or a kind of lock, which is then taken and released."""
 
     def __init__(self, client, members):
         self.client, self.members, self.stage = client, members, members.stage
@@ -28,7 +39,7 @@ class Cell:
         self.key = self.prefix + "key"
         members.put(self.key, "value")
         self.kinds = members.kinds
-        self.calls = ["read", *["write"] * self.has("put"), *self.kinds]
+        self.calls = [*READS, *WRITES, *self.kinds]
         self.drivers = []
         self.install("client")
 
@@ -44,12 +55,15 @@ class Cell:
                            ("client.key", f"{certificate}.key")):
             self.host.write(f"/etc/tls/{name}", (self.stage.folder / file).read_text(), 0o600)
 
-    def open(self, endpoints=ENDPOINTS, variables=None, **options):
-        """A new client, which the methods below use."""
+    def variables(self, endpoints=ENDPOINTS, **options):
         options = {"ca": "/etc/tls/ca.pem", "cert": "/etc/tls/client.pem",
                    "key": "/etc/tls/client.key", "endpoints": endpoints, **options}
-        options = {f"TENURE_{name.upper()}": value for name, value in options.items()}
-        self.driver = self.client(self.host, {**options, **(variables or {})})
+        return {f"TENURE_{name.upper()}": value for name, value in options.items()}
+
+    def open(self, endpoints=ENDPOINTS, variables=None, **options):
+        """A new client, which the methods below use."""
+        self.driver = self.client(self.host,
+                                  {**self.variables(endpoints, **options), **(variables or {})})
         self.drivers.append(self.driver)
 
     def open_gateway(self, has_tls=True, **options):
@@ -59,15 +73,16 @@ class Cell:
         self.open(f"{'https' if has_tls else 'http'}://gateway.test:{gateway.port}", **options)
         return gateway
 
-    def close(self):
-        def is_empty():
-            running = self.host.processes()
-            for pid in running:
-                with contextlib.suppress(ProcessLookupError):
-                    os.kill(pid, signal.SIGKILL)
-            return not running
+    def signal(self, number):
+        """Returns the ids of the host's processes, which all get the signal."""
+        running = self.host.processes()
+        for pid in running:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, number)
+        return running
 
-        assert wait_for(is_empty)
+    def close(self):
+        assert wait_for(lambda: not self.signal(signal.SIGKILL))
         for driver in self.drivers:
             driver.process.stdin.close()
 
@@ -78,23 +93,30 @@ class Cell:
         return f"{self.prefix}name{next(numbers)}"
 
     def words_of(self, call, seconds=PATIENCE):
-        if call == "read":
-            return ("get", self.key, seconds) if self.has("get") else ("who", self.name())
-        if call == "write":
-            return "put", self.name(), "value", seconds
-        return "lock", self.name(), seconds, call
+        name = self.name()
+        if call in self.kinds:
+            return "lock", name, seconds, call
+        return call, *{"get": (self.key, seconds), "list": (self.key, seconds),
+                       "who": (name, seconds, ",".join(self.kinds)),
+                       "put": (name, "value", seconds),
+                       "write": (seconds, 0, f"put:{name}:value", f"del:{name}.former:")}[call]
+
+    def who(self, name, seconds=PATIENCE):
+        return self.send("who", name, seconds, ",".join(self.kinds)).reply()
 
     def attempt(self, call, seconds=PATIENCE, count=1):
-        """Makes the call in `count` threads. Returns the replies that are not "ok"."""
+        """Makes the call in `count` threads. Returns the replies that are not as expected."""
         commands = [self.send(*self.words_of(call, seconds)) for _ in range(count)]
         replies = [command.reply() for command in commands]
         releases = [self.send("unlock", command.id) for command, reply in zip(commands, replies)
                     if call in self.kinds and reply.outcome == "ok"]
         replies += [release.reply() for release in releases]
-        return [reply for reply in replies if reply.outcome != "ok"]
+        if call in ("get", "list"):
+            return [reply for reply in replies if reply != ("ok", "value")]
+        return [reply for reply in replies if reply.outcome != ("free" if call == "who" else "ok")]
 
     def succeed(self, *calls, count=1):
-        """By default, each call that the client has."""
+        """By default, each call."""
         for call in calls or self.calls:
             failures = self.attempt(call, count=count)
             assert not failures, (call, len(failures), failures[0])
@@ -114,16 +136,13 @@ class Cell:
         self.members.put(f"{name}/{int(lease):x}", label, lease=lease)
 
     def watch(self):
-        """A watch that has got an event, or None if the client has no watches."""
-        if not self.has("watch"):
-            return None
+        """A watch that has got an event."""
         key = self.name() + "/"
         return self.send("watch", key, self.members.put(key, "first")).expect("put", "first")
 
     def follows(self, watch):
-        if watch is not None:
-            self.members.put(watch.words[1], value := f"value{next(numbers)}")
-            watch.expect("put", value)
+        self.members.put(watch.words[1], value := f"value{next(numbers)}")
+        watch.expect("put", value)
 
     def sockets(self):
         return sockets_of(self.driver.process.pid)

@@ -27,7 +27,7 @@ ONE_NAME = "all.test:2379"
 class Stage:
     def __init__(self, folder, clients):
         self.folder = folder
-        network = hosts.Network()
+        network = self.network = hosts.Network()
         self.address = network.address
         self.member_hosts = [network.add(name) for name in NAMES]
         self.hosts = {client: network.add(client.__name__.lower()) for client in clients}
@@ -62,6 +62,7 @@ class Stage:
         self.to_clients.verify_mode = ssl.CERT_REQUIRED
 
     def repair(self):
+        self.network.heal()
         for server in self.name_servers:
             server.ignored.clear()
         for router in self.routers.values():
@@ -107,8 +108,8 @@ class Members:
         except OSError:
             return None
 
-    def must(self, path, body):
-        answer = self.ask(path, body)
+    def must(self, path, body, at=2):
+        answer = self.ask(path, body, at)
         assert answer is not None, f"{path} has failed\n{self.logs()}"
         return json.loads(answer)
 
@@ -153,6 +154,11 @@ class Members:
 
     def freeze_first(self):
         cluster.freeze(self.processes[0])
+
+    def isolate(self, index):
+        """Cuts a member off from the other members. Clients still reach it."""
+        alone = self.hosts[index]
+        self.stage.network.cut([alone], [host for host in self.hosts if host is not alone])
 
     def stop(self, index, number=signal.SIGTERM):
         self.processes[index].send_signal(number)

@@ -2,9 +2,10 @@
 """The same situations on a network for the tool, the C client and Python, at tenured and at etcd.
 
 A row is a trial of in_step.py, and a column a driver of drivers.py. client_stage.py has the hosts.
-A cell that does not apply is skipped with its reason. Arguments select the rows, the clients (Tool,
-Library, Python) and the servers (Tenured, Etcd) whose names contain them. `--quick` selects the
-rows that CI runs. lock_trials.test.py has the situations of locks that need no network.
+client_trials_jobs.py has the rows of guards, lists and holders. A cell that does not apply is
+skipped with its reason. Arguments select the rows, the clients (Tool, Library, Python) and the
+servers (Tenured, Etcd) whose names contain them. `--quick` selects the rows that CI runs.
+lock_trials.test.py has the situations of locks that need no network.
 """
 # packages: etcd
 # needs: program_tenured program_tenure client_driver
@@ -23,10 +24,11 @@ import traceback
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "house")]
+import client_trials_jobs  # noqa: E402, F401
 import cluster  # noqa: E402
 import hosts  # noqa: E402
 import tap  # noqa: E402
-from client_cell import Cell, DoesNotApply  # noqa: E402
+from client_cell import READS, ROWS, WRITES, Cell, DoesNotApply, row  # noqa: E402
 from client_stage import LEASE, ONE_NAME, TOKEN_SECONDS, Etcd, Stage, Tenured  # noqa: E402
 from cluster import PATIENCE, wait_for  # noqa: E402
 from drivers import Library, Python, Tool  # noqa: E402
@@ -38,16 +40,7 @@ hosts.enter()
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="client-trials-"))
 CLIENTS = [Tool, Library, Python]
 THREADS = 50
-ROWS = []
 suite = tap.Suite()
-
-
-def row(is_quick=False, not_at_etcd=None):
-    def add(trial):
-        trial.is_quick, trial.not_at_etcd = is_quick, not_at_etcd
-        ROWS.append(trial)
-        return trial
-    return add
 
 
 def outlast_lease():
@@ -105,7 +98,9 @@ def short_calls_leave_a_frozen_member(cell):
     """The option `timeout` is longer than the test's patience. A busy machine may need more than
     one attempt."""
     yield cell.members.freeze_first
-    for call in cell.calls if cell.has("get") else cell.kinds:  # who() has no limit of its own
+    for call in cell.calls:
+        if (cell.client, call) == (Python, "who"):  # it has no limit of its own
+            continue
         cell.open(timeout="600s")
         assert any(not cell.attempt(call, 3) for _ in range(5)), call
     if cell.has("memory"):
@@ -122,7 +117,7 @@ def short_calls_leave_a_frozen_member(cell):
 def one_name_for_all_members_leads_past_a_frozen_one(cell):
     cell.open(ONE_NAME)
     locks, watch = cell.hold(), cell.watch()
-    cell.succeed("read", count=8)
+    cell.succeed("get", count=8)
     yield cell.members.freeze_first
     yield outlast_lease
     cell.follows(watch)
@@ -151,7 +146,7 @@ def a_handshake_outlives_its_call(cell):
     cell.open(timeout="2s")
     failures = []
     while len(failures) < 20 and (not failures or len(failures[-1]) > THREADS / 2):
-        failures.append(cell.attempt("read", 2, THREADS))
+        failures.append(cell.attempt("get", 2, THREADS))
     assert len(failures[-1]) <= THREADS / 2, ([*map(len, failures)], failures[-1][0])
     assert len(cell.router.connections) <= 3 * THREADS, len(cell.router.connections)
     yield
@@ -185,7 +180,6 @@ def tries_for_a_taken_lock_keep_their_connection(cell):
 
 @row()
 def idle_watches_make_no_connections(cell):
-    cell.needs("watch")
     cell.open()
     watches = [cell.watch() for _ in range(10)]
     yield lambda: time.sleep(12)  # the first probes may need a connection
@@ -248,13 +242,13 @@ def a_late_answer_reaches_no_other_call(cell):
     gateway = cell.open_gateway(timeout="2s")
     cell.members.put(name := cell.name(), "expected")
     cell.occupy(name, "expected")
-    cell.succeed("read")
+    cell.succeed("get")
     was_late = gateway.once(Late(3), is_work)
-    cell.attempt("read", 2)
+    cell.attempt("get", 2)
     assert was_late.is_set()
     for _ in range(3):
-        reply = cell.send(*(("get", name, PATIENCE) if cell.has("get") else ("who", name))).reply()
-        assert reply.outcome == "ok" and "expected" in reply.text, reply
+        for reply in (cell.send("get", name, PATIENCE).reply(), cell.who(name)):
+            assert reply.outcome == "ok" and "expected" in reply.text, reply
     yield
 
 
@@ -262,7 +256,7 @@ def a_late_answer_reaches_no_other_call(cell):
 def a_renewed_certificate_retires_idle_connections_but_no_session(cell):
     gateway = cell.open_gateway(timeout="60s")
     locks, watch = cell.hold(), cell.watch()
-    cell.succeed("read", count=3)
+    cell.succeed("get", count=3)
     former = gateway.requests[0].certificate
     cell.install("renewed")
     time.sleep(1.5)  # the C client compares the files once a second
@@ -294,7 +288,6 @@ def a_key_file_may_become_unreadable(cell):
 
 @row()
 def a_watch_reports_a_store_that_began_anew(cell):
-    cell.needs("watch")
     cell.open()
     for _ in range(100):
         cell.members.put(cell.key, "a higher revision")
@@ -302,13 +295,12 @@ def a_watch_reports_a_store_that_began_anew(cell):
     yield lambda: (cell.members.wipe(), cell.members.repair())
     watch.expect("gap")
     if cell.has("memory"):  # the tool has ended
-        watch.expect("list")
+        watch.expect("list").expect("listed")
         cell.follows(watch)
 
 
 @row(is_quick=True)
 def a_watch_that_breaks_before_its_first_event_misses_nothing(cell):
-    cell.needs("watch")
     gateway = cell.open_gateway()
     revisions = [cell.members.put(cell.key, value) for value in "abc"]
     was_cut = gateway.once(CutAfter(b'"created"'), lambda request: request.path == "/v3/watch")
@@ -321,7 +313,6 @@ def a_watch_that_breaks_before_its_first_event_misses_nothing(cell):
 
 @row()
 def a_watch_gets_a_big_deletion(cell):
-    cell.needs("watch")
     cell.open()
     watch = cell.watch()
     folder, count = watch.words[1] + "big/", 5000
@@ -349,12 +340,12 @@ GATEWAY_ERRORS = [(504, {"error": "Gateway Timeout"}), (502, "<h1>Bad Gateway</h
 
 @row(is_quick=True)
 def a_write_is_unknown_after_a_gateways_error_and_not_sent_again(cell):
-    cell.needs("put")
     gateway = cell.open_gateway()
-    for status, body in GATEWAY_ERRORS:
+    for (status, body), call in itertools.product(GATEWAY_ERRORS, WRITES):
         gateway.once(Answer(status, body, passes_on=True), is_write)
-        key = cell.send(*cell.words_of("write")).expect("unknown").words[1]
-        assert cell.members.pair(key)["version"] == "1", body
+        words = cell.send(*cell.words_of(call)).expect("unknown").words
+        key = words[1] if call == "put" else words[3].split(":")[1]
+        assert cell.members.pair(key)["version"] == "1", (call, body)
     yield
 
 
@@ -362,13 +353,12 @@ def a_write_is_unknown_after_a_gateways_error_and_not_sent_again(cell):
 def reads_watches_and_waits_go_on_after_a_gateways_error(cell):
     gateway = cell.open_gateway()
     for status, body in GATEWAY_ERRORS:
-        for call in ("read", *cell.kinds):
+        for call in (*READS, *cell.kinds):
             was_refused = gateway.once(Answer(status, body, passes_on=True), is_work)
             assert not (failures := cell.attempt(call)), (call, body, failures)
             assert was_refused.is_set()
-        if cell.has("watch"):
-            gateway.once(Answer(status, body), lambda request: request.path == "/v3/watch")
-            cell.watch()
+        gateway.once(Answer(status, body), lambda request: request.path == "/v3/watch")
+        cell.watch()
     yield
 
 
@@ -407,7 +397,7 @@ def a_call_goes_on_after_the_refusal_of_a_stopping_member(cell):
                 "cause": "stopping", "reason": reason}
     for call in cell.calls:
         cell.succeed(call)
-        is_own_api = call == "plain" or call == "read" and not cell.has("get")
+        is_own_api = call in ("plain", "who")
         body = {"error": "stopping", "message": reason} if is_own_api else of_store
         was_refused = gateway.once(Answer(503, body), is_work)
         cell.succeed(call)
@@ -449,9 +439,8 @@ def the_text_of_other_clients_stays_on_its_line(cell):
     cell.open(timeout="60s")
     texts = [cell.send("lock", name, 0, "durable").reply().text for name in (blocked, labelled)]
     assert "forged" in texts[0] + "".join(cell.driver.warnings), texts
-    if cell.has("who") and (cell.client, type(cell.members)) != (Tool, Etcd):  # it needs /v1/
-        texts.append(cell.send("who", labelled).reply().text)
-        assert "forged" in texts[-1], texts
+    texts.append(cell.who(labelled).text)
+    assert "forged" in texts[-1], texts
     for line in "\n".join(texts + cell.driver.warnings).splitlines():
         assert not line.startswith("forged") and "\x1b" not in line, (texts, cell.driver.warnings)
     yield
@@ -476,7 +465,7 @@ def orderly_restarts_fail_no_call(cell):
 
     cell.open()
     locks, watch, is_over = cell.hold(), cell.watch(), threading.Event()
-    calls = cell.calls + ["write"] * (12 if cell.has("put") and cell.has("memory") else 0)
+    calls = cell.calls + [*WRITES] * (6 if cell.has("memory") else 0)
     with concurrent.futures.ThreadPoolExecutor(len(calls)) as pool:
         results = pool.map(work, calls)
         try:
@@ -506,7 +495,7 @@ def a_benchmark_goes_on_at_another_member(cell):
 def keep_tls_busy(cell):
     """Commands that make handshakes in the driver's other threads."""
     for _ in range(4):
-        cell.send(*(("watch", cell.prefix, 1) if cell.has("watch") else cell.words_of("durable")))
+        cell.send("watch", cell.prefix, 1)
 
 
 @row(not_at_etcd="only the client's process is tried")
@@ -514,7 +503,7 @@ def exit_with_open_objects_does_not_crash(cell):
     cell.needs("fork")
     for step in range(40):
         cell.open()
-        cell.succeed("read")
+        cell.succeed("get")
         for _ in range(4):
             keep_tls_busy(cell)
         time.sleep(step * 0.004)
@@ -535,7 +524,7 @@ def a_forked_child_opens_its_own_client(cell):
         assert wait_for(lambda: cell.router.connections)
         children = []
         for _ in range(10):
-            children.append(cell.send("fork", *cell.words_of("read")))
+            children.append(cell.send("fork", *cell.words_of("get")))
             time.sleep(0.005)
         for child in children:
             child.expect("forked").expect()
@@ -549,16 +538,16 @@ def fork_does_not_wait_for_the_network(cell):
     cell.needs("fork")
     yield cell.members.freeze_first
     cell.open("n1.test:2379", timeout="600s")
-    cell.send(*cell.words_of("read", 600))
+    cell.send(*cell.words_of("get", 600))
     assert wait_for(cell.sockets)
     time.sleep(0.3)
-    cell.send("fork", *cell.words_of("read")).expect("forked")
+    cell.send("fork", *cell.words_of("get")).expect("forked")
     for server in cell.stage.name_servers:
         server.ignored.add(cell.host.address)
     cell.open(timeout="600s", variables={"RES_OPTIONS": "timeout:30 attempts:5"})
-    cell.send(*cell.words_of("read", 600))
+    cell.send(*cell.words_of("get", 600))
     time.sleep(1)
-    cell.send("fork", *cell.words_of("read")).expect("forked")
+    cell.send("fork", *cell.words_of("get")).expect("forked")
 
 
 # ---- The table

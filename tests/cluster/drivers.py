@@ -7,13 +7,20 @@ is percent-encoded. A warning has the id 0. Each command may end with the outcom
     command                     outcomes
     get KEY SECONDS             ok VALUE
     put KEY VALUE SECONDS       ok; unknown. After `failed` the write was not done
-    who NAME                    ok LABELS
+    write SECONDS ID CHANGE...  as put; conflict; lost. ID is the guard's command `lock`, or 0
+    list PREFIX SECONDS         ok VALUES, joined without a separator
+    who NAME SECONDS KINDS      ok LABELS; free. KINDS are those of the server, with commas
     lock NAME SECONDS KIND      ok; taken. KIND is plain or durable. The label is the name
     unlock ID                   ok; lost. ID is that of the command `lock`
-    watch PREFIX REVISION       for each event: put VALUE; delete; gap; list
+    watch PREFIX REVISION       for each event: put VALUE; delete; gap; list; listed. With the
+                                revision 0 it begins with a list
+    touch ID                    ok; out. Is the watch of that command in touch with the cluster?
     bench SECONDS               ok JSON
     fork COMMAND WORD...        forked, and then those of the command, by a child's own client
     exit STATUS                 none: the program exits, and closes nothing before
+
+A CHANGE is ACTION:KEY:VALUE. The actions are `put`, `del`, `create` (a put if the key is missing),
+and `bind` (a put of a key that ends with the guard, which the tool makes only by itself).
 
 To add a command, write it in client_driver.c and script_driver.py. A client without it gets the
 reason in `lacks` below.
@@ -95,17 +102,17 @@ class Driver:
 class Tool(Driver):
     program = [*SCRIPT, "tool"]
     lacks = {"memory": "each command of the tool is a process with one call",
-             "fork": "the tool is no library"}
+             "fork": "the tool is no library",
+             "touch": "`tenure watch` warns instead",
+             "majority": "`tenure who` reports what one member knows, and says so"}
 
 
 class Library(Driver):
     """tenure/client.h"""
     program = [cluster.BUILD / "tests/client_driver"]
-    lacks = {"who": "tenure/client.h has no call for holders",
-             "bench": "it is a command of the tool"}
+    lacks = {"bench": "it is a command of the tool"}
 
 
 class Python(Driver):
     program = [*SCRIPT, "python"]
-    lacks = {**dict.fromkeys(("get", "put", "watch"), "tenure.py has no calls for keys"),
-             "bench": "it is a command of the tool"}
+    lacks = {"bench": "it is a command of the tool"}

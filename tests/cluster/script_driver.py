@@ -1,4 +1,4 @@
-"""script_driver.py tool|python: the drivers of `tenure` and of tenure.py. See drivers.py."""
+"""script_driver.py tool|python: the drivers of `tenure` and of Python's modules. See drivers.py."""
 import logging
 import os
 import subprocess
@@ -10,9 +10,10 @@ from cluster import SOURCE, TENURE
 
 sys.path.insert(0, str(SOURCE / "python"))
 import tenure  # noqa: E402
+import tenure_keys  # noqa: E402
 
 TTL = 8
-locks = {}  # by the id of their command
+locks, guards, watches = {}, {}, {}  # by the id of their command
 
 
 def reply(number, outcome, text=""):
@@ -27,9 +28,9 @@ class Tool:
     """Each line of a command's standard error is a warning, too."""
 
     class Process(subprocess.Popen):
-        def __init__(self, *words):
+        def __init__(self, *words, **variables):
             super().__init__([TENURE, *words], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                             stderr=subprocess.PIPE, text=True)
+                             stderr=subprocess.PIPE, text=True, env={**os.environ, **variables})
             self.messages = ""
             self.reader = threading.Thread(target=self.read_messages, daemon=True)
             self.reader.start()
@@ -38,6 +39,9 @@ class Tool:
             for line in self.stderr:
                 self.messages += line
                 reply(0, "warning", line.rstrip("\n"))
+
+        def is_unknown(self):
+            return "may have been done" in self.messages
 
         def result(self, **outcomes):
             """`outcomes` has a test of the ended process for each outcome but ok and failed."""
@@ -55,29 +59,60 @@ class Tool:
 
     def put(self, _number, key, value, seconds):
         return self.Process("put", key, value, "--timeout", duration(seconds)).result(
-            unknown=lambda ended: "may have been done" in ended.messages)
+            unknown=self.Process.is_unknown)
 
-    def who(self, _number, name):
-        return self.Process("who", name).result()
+    def write(self, _number, seconds, lock, *changes):
+        """It has the variables of the lock's command, like a program that outlives that command.
+        One change without a condition is `tenure put` or `tenure del`."""
+        conditions, steps = [], []
+        for action, key, value in (change.split(":") for change in changes):
+            conditions += [["if", "missing", key]] * (action == "create")
+            steps.append(["del", key] if action == "del" else
+                         ["put", key, value, *["--ends-with-guard"] * (action == "bind")])
+        is_single = len(steps := conditions + steps) == 1
+        process = self.Process(*(steps[0] if is_single else ["txn"]), "--timeout",
+                               duration(seconds), *["--guard"] * (lock != "0"),
+                               **guards.get(lock, {}))
+        if not is_single:
+            process.stdin.writelines(" ".join(step) + "\n" for step in steps)
+        return process.result(unknown=self.Process.is_unknown,
+                              conflict=lambda ended: ended.returncode == 3,
+                              lost=lambda ended: ended.returncode == 5)
+
+    def list(self, _number, prefix, seconds):
+        outcome, text = self.Process("get", "--prefix", prefix, "--timeout",
+                                     duration(seconds)).result()
+        return outcome, ("".join(line.partition("\t")[2] for line in text.splitlines())
+                         if outcome == "ok" else text)
+
+    def who(self, _number, name, seconds, kinds):
+        outcome, text = self.Process("who", name, "--timeout", duration(seconds),
+                                     *["--durable"] * (kinds == "durable")).result()
+        is_free = text in (f"{name} is free, as far as this member knows",
+                           f"{name} has no durable lock")
+        return "free" if is_free else outcome, text
 
     def lock(self, number, name, seconds, kind):
         process = self.Process(
             "lock", name, "--wait", duration(seconds), "--label", name, "--conflict-exit-code", "3",
             *(["--durable", "--ttl", f"{TTL}s"] if kind == "durable" else []),
-            "--", "sh", "-c", "echo; exec cat")
-        if not process.stdout.readline():
+            "--", "sh", "-c", "echo $(env | grep ^TENURE_LOCK_); exec cat")
+        if not (variables := process.stdout.readline()):
             return process.result(taken=lambda ended: ended.returncode == 3)
         locks[number] = process
+        guards[number] = dict(word.split("=", 1) for word in variables.split())
         return "ok", ""
 
     def unlock(self, _number, lock):
         return locks.pop(lock).result(lost=lambda ended: ended.returncode == 4)
 
     def watch(self, number, prefix, revision):
-        process = self.Process("watch", "--prefix", prefix, "--rev", revision)
+        process = self.Process("watch", "--prefix", prefix,
+                               *(["--list"] if revision == "0" else ["--rev", revision]))
+        outcomes = {"put": "put", "list-begin": "list", "list-end": "listed"}
         for line in process.stdout:
             kind, _, *value = line.rstrip("\n").split("\t")
-            reply(number, "put" if kind == "put" else "delete", "".join(value))
+            reply(number, outcomes.get(kind, "delete"), "".join(value))
         return process.result(gap=lambda ended: "Read the keys again" in ended.messages)
 
     def bench(self, _number, seconds):
@@ -97,10 +132,32 @@ class Warnings(logging.Handler):
 class Python:
     def __init__(self):
         self.client = tenure.Client.from_environment()
+        self.keys = tenure_keys.Keys(self.client)
         logging.getLogger("tenure").handlers = [Warnings()]
 
-    def who(self, _number, name):
-        return "ok", ascii([holder.label for holder in self.client.who(name)])
+    def get(self, _number, key, seconds):
+        pair = self.keys.get(key, timeout=float(seconds))
+        return ("failed", "there is no such key") if pair is None else ("ok", pair.text)
+
+    def put(self, _number, key, value, seconds):
+        self.keys.put(key, value, timeout=float(seconds))
+        return "ok", ""
+
+    def write(self, _number, seconds, lock, *changes):
+        writes = [tenure_keys.Delete(key) if action == "del" else
+                  tenure_keys.Put(key, value, tenure_keys.MISSING if action == "create" else None,
+                                  ends_with_guard=action == "bind")
+                  for action, key, value in (change.split(":") for change in changes)]
+        self.keys.write(writes, guards.get(lock), timeout=float(seconds))
+        return "ok", ""
+
+    def list(self, _number, prefix, seconds):
+        return "ok", "".join(pair.text for pair in self.keys.list(prefix, timeout=float(seconds)))
+
+    def who(self, _number, name, _seconds, _kinds):
+        """It has no time limit of its own."""
+        labels = [holder.label for holder in self.client.who(name)]
+        return "ok" if labels else "free", ascii(labels)
 
     def lock(self, number, name, seconds, kind):
         options = {"wait": float(seconds), "label": name}
@@ -108,6 +165,7 @@ class Python:
                 self.client.lock(name, **options))
         lock.acquire()
         locks[number] = lock
+        guards[number] = self.keys.guard(lock) if kind == "durable" else None
         return "ok", ""
 
     def unlock(self, _number, number):
@@ -115,6 +173,20 @@ class Python:
         lock.check()
         lock.release()
         return "ok", ""
+
+    def watch(self, number, prefix, revision):
+        outcomes = {tenure_keys.PUT: "put", tenure_keys.DELETE: "delete",
+                    tenure_keys.LIST_BEGIN: "list", tenure_keys.LIST_END: "listed"}
+        watch = watches[number] = self.keys.watch(prefix, prefix=True, revision=int(revision))
+        while True:
+            try:
+                event = next(watch)
+                reply(number, outcomes[event.kind], event.text)
+            except tenure_keys.Compacted as error:
+                reply(number, "gap", error)
+
+    def touch(self, _number, watch):
+        return "ok" if watches[watch].in_touch else "out", ""
 
     def fork(self, number, *words):
         has_forked, tell_child = os.pipe()
@@ -133,8 +205,9 @@ def run(driver, number, command, *words):
     try:
         result = getattr(driver, command)(number, *words)
     except tenure.Error as error:
-        result = {tenure.LockTaken: "taken", tenure.LockLost: "lost"}.get(type(error),
-                                                                          "failed"), error
+        outcomes = {tenure.LockTaken: "taken", tenure.LockLost: "lost",
+                    tenure_keys.Conflict: "conflict", tenure_keys.OutcomeUnknown: "unknown"}
+        result = outcomes.get(type(error), "failed"), error
     if result is not None:
         reply(number, *result)
 
