@@ -377,6 +377,8 @@ class _Tls:
 
     def _load(self, password: Callable[[], str] | None) -> ssl.SSLContext:
         ca, certificate, key = self._files
+        for path in filter(None, self._files):
+            os.stat(path)  # ssl does not name the file that is missing
         context = ssl.create_default_context(cafile=ca)
         context.sslsocket_class = _TlsSocket
         if ca is not None:
@@ -387,7 +389,12 @@ class _Tls:
             # Python has a name for OpenSSL's flag from 3.10 on.
             context.verify_flags |= getattr(ssl, "VERIFY_X509_PARTIAL_CHAIN", 0x80000)
         if certificate is not None:
-            context.load_cert_chain(certificate, key, password)
+            try:
+                context.load_cert_chain(certificate, key, password)
+            except ssl.SSLError as error:
+                error.strerror = (f"{certificate} must have a certificate, and {key or 'also'} "
+                                  f"its private key, as PEM: {error.strerror}")
+                raise
         return context
 
 

@@ -411,6 +411,8 @@ class _Transaction:
         if guard is not None and not isinstance(guard, Guard):
             raise TypeError(f"the guard is of type {type(guard).__name__}: call keys.guard(lock) "
                             "once after the lock is acquired, and pass its result")
+        if isinstance(writes, (Put, Delete)):
+            raise TypeError("write() takes a list of writes: put this one into brackets")
         self.body: _Json = {"compare": [], "success": [], "failure": []}
         self._guard = guard
         self._conditions: dict[bytes, int | None] = {}  # of each written key, in their order
@@ -491,7 +493,7 @@ class Keys:
 
     def __init__(self, client: Client) -> None:
         if not isinstance(client, Client) or client.timeout is None:
-            raise TypeError("Keys needs a Client with a time limit, such as "
+            raise TypeError("give Keys a tenure.Client that has a time limit, such as "
                             'tenure.Client("db1:2379", timeout=5)')
         self._client = client
 
@@ -681,7 +683,7 @@ class _Follower:
                 is_end = (isinstance(error, _AskAgain) or
                           not isinstance(error, (socket.timeout, Error)))
                 if (self._failures > 0 or not is_end) and not self._has_warned:
-                    self._has_warned = True
+                    self._has_warned, self.current_at = True, -math.inf
                     _log.warning("the watch may be out of date: %s; trying again",
                                  _reason(server, error))
                 if isinstance(error, Error):
@@ -833,8 +835,8 @@ class Watch:
 
     @property
     def in_touch(self) -> bool:
-        """Has the watch had proof of being current within twice the client's timeout? It gets
-        none while the program leaves events unread. Any thread may read this."""
+        """Has the watch had proof of being current within twice the client's timeout, and not
+        warned since? It gets no proof while events are left unread. Any thread may read this."""
         call = self._follower.call
         return (self._process == os.getpid() and not call.stop.is_set and
                 bool(now() < self._follower.current_at + 2 * call.step))

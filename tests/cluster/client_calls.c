@@ -124,6 +124,7 @@ static void no_server(void)
     const struct tn_watch_event *event;
     all_fail(TN_ERROR_TIMEOUT, "127.0.0.1", 0);
     all_fail(TN_ERROR_TIMEOUT, "127.0.0.1", SHORT);
+    FAILS(tn_client_delete(client, "a", TN_IF_ANY, 5, WHY), TIMEOUT, "5 nanoseconds");
     tn_client_close(client);
     OK(tn_client_open(NULL, on_warning, &warnings, &client, WHY));
     struct tn_watch *watch = watch_prefix("a", 0);

@@ -205,12 +205,13 @@ def check_write():
 
     commands = commands_of(WRITE, "--guard")
     for language in LANGUAGES:
+        report = f'"{language}" #12 is done'
         yield f"{language}_writes_under_its_lock", (
-            start(language).finish(f"{language}\n") == 0 and state() == (language, False))
+            start(language).finish(f"{report}\n") == 0 and state() == (report, False))
         program = start(language)
         must("unlock", "--force", "--durable", "/app/reporter")
         yield f"{language}_writes_nothing_after_its_lock", (
-            program.finish("late\n") != 0 and state() == (language, True))
+            program.finish("late\n") != 0 and state() == (report, True))
         must("del", "--prefix", "/app/reporter/")  # a program that has failed leaves it to expire
 
 

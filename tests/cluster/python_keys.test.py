@@ -211,6 +211,9 @@ def a_wrong_write_gets_advice(name, store):
                  lambda: keys.put(name, "", if_revision=False), lambda: keys.get(name, timeout="1"),
                  lambda: keys.watch("", prefix=name), lambda: tenure_keys.Keys("db1:2379")):
         refusal(TypeError, call)
+    assert "brackets" in refusal(TypeError, lambda: keys.write(Put(name, "")))
+    assert "/no/ca.pem" in refusal(FileNotFoundError, lambda: tenure.Client("a:1", ca="/no/ca.pem"))
+    assert __file__ in refusal(OSError, lambda: tenure.Client("a:1", certificate=__file__))
     error = failure_of(keys.write, [Put(f"{name}{number}", "") for number in range(129)])
     assert error.code == "bad_request" and "fewer keys" in str(error), error
     for size in (1600_000, 3 << 20, 9 << 20, 11 << 20):

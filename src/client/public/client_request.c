@@ -193,5 +193,11 @@ int tn__client_request(struct tn_client *client, struct tn__call_request request
     tn__caller_set_wakes(&channel->caller, client->cancel, -1);
     int error = tn__channel_request(channel, request, timeout_ns, answer, why);
     tn__channel_return(channel);
+    if (error == TN_ERROR_TIMEOUT && timeout_ns != 0 && timeout_ns < TN_MILLISECOND) {
+        return tn__why_fail(why, error,
+                            "the time limit of %llu nanoseconds has passed. For seconds, multiply "
+                            "by TN_SECOND",
+                            (unsigned long long)timeout_ns);
+    }
     return error;
 }
