@@ -1,8 +1,8 @@
 # tenure: distributed locks, leader election and a replicated log.
 #
-# One object library a folder under src/, found by glob: a file is in the build because it is
-# in its folder. src/entry/parts.cmake says which library has it. Which folder may include which is
-# checked by tools/tidy.py, and so is that the pure ones are pure (ld -r, then nm).
+# One object library for each subfolder of src/, found by glob: a file is in the build because it is
+# in its folder. A library is a list of subfolders. Which folder may include which is checked by
+# tools/tidy.py, and so is that the pure ones are pure (ld -r, then nm).
 #
 # Inside another project (add_subdirectory, FetchContent) there are only libraries. That project
 # chooses the build type and the flags, and names in its cache begin with TN_ or contain it.
@@ -82,38 +82,74 @@ endif()
 include_directories(BEFORE src)
 include_directories(BEFORE include)
 
-include(src/entry/parts.cmake)
+# The subfolders of libtenure-client and of libtenure-node. libtenure has those of libtenure-node,
+# and the server's. tools/tidy.py reads these lists, too.
+set(TN_CLIENT_FOLDERS common/base common/os common/net common/flags common/http common/locks
+    client/protocol client/http client/calls client/keys client/locks client/public)
+set(TN_NODE_FOLDERS common/base common/os common/net common/flags common/node_base common/node_os
+    paxos/wire paxos/disk paxos/lease paxos/log
+    node/convert node/etcd node/locks node/net node/replica node/start node/flags node/runtime
+    node/backup node/entry)
+set(TN_SERVER_FOLDERS common/http common/locks
+    server/http server/etcd server/flags server/kv server/locks server/takeover server/service
+    server/backup server/api)
 set(TN_LIBRARY_FOLDERS ${TN_NODE_FOLDERS} ${TN_SERVER_FOLDERS})
-foreach(files TN_NODE_FILES TN_SERVER_FILES TN_NODE_ONLY)
-    list(TRANSFORM ${files} PREPEND ${PROJECT_SOURCE_DIR}/src/)
-endforeach()
+# libtenure-node has this file in place of the server.
+set(TN_NODE_ONLY ${PROJECT_SOURCE_DIR}/src/node/entry/without_server.c)
+# The simulated world, in libtenure-sim.
+set(TN_WORLD_FOLDERS sim/calm sim/clients sim/faults sim/jobs sim/judges sim/scenario
+    sim/simulation sim/start sim/world)
 
-# tn_folder(NAME): the object library of src/NAME, without the files that parts.cmake names.
-function(tn_folder name)
-    file(GLOB_RECURSE sources CONFIGURE_DEPENDS src/${name}/*.c)
-    list(REMOVE_ITEM sources ${TN_NODE_FILES} ${TN_SERVER_FILES} ${TN_NODE_ONLY})
-    add_library(tn_${name} OBJECT ${sources})
-    if(name IN_LIST TN_NODE_FOLDERS)
-        target_link_libraries(tn_${name} PUBLIC ${tn_node_world})
-    else()
-        target_link_libraries(tn_${name} PUBLIC ${tn_world})
-    endif()
+# tn_sources(VARIABLE folders...): every source below src/ in these folders.
+function(tn_sources variable)
+    set(all)
+    foreach(folder IN LISTS ARGN)
+        file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/src/${folder}/*.c)
+        list(APPEND all ${sources})
+    endforeach()
+    list(REMOVE_ITEM all ${TN_NODE_ONLY})
+    set(${variable} ${all} PARENT_SCOPE)
 endfunction()
 
-foreach(folder IN LISTS TN_LIBRARY_FOLDERS)
-    tn_folder(${folder})
-endforeach()
-add_library(tn_node_files OBJECT ${TN_NODE_FILES})
+# tn_objects(VARIABLE folders...): the objects of these folders. The first call that names
+# src/PART/NAME adds its object library tn_PART_NAME. That uses only the packages which each library
+# with this folder has.
+function(tn_objects variable)
+    set(all)
+    foreach(folder IN LISTS ARGN)
+        string(REPLACE / _ target tn_${folder})
+        list(APPEND all $<TARGET_OBJECTS:${target}>)
+        if(TARGET ${target})
+            continue()
+        endif()
+        tn_sources(sources ${folder})
+        add_library(${target} OBJECT ${sources})
+        if(folder IN_LIST TN_CLIENT_FOLDERS AND folder IN_LIST TN_NODE_FOLDERS)
+            target_link_libraries(${target} PUBLIC tn::openssl Threads::Threads)
+        elseif(folder IN_LIST TN_CLIENT_FOLDERS)
+            target_link_libraries(${target} PUBLIC ${tn_client_world})
+        elseif(folder IN_LIST TN_NODE_FOLDERS)
+            target_link_libraries(${target} PUBLIC ${tn_node_world})
+        else()
+            target_link_libraries(${target} PUBLIC ${tn_world})
+        endif()
+    endforeach()
+    set(${variable} ${all} PARENT_SCOPE)
+endfunction()
+
+tn_objects(tn_library_objects ${TN_LIBRARY_FOLDERS})
+tn_objects(tn_client_objects ${TN_CLIENT_FOLDERS})
+tn_objects(tn_node_objects ${TN_NODE_FOLDERS})
 add_library(tn_node_only OBJECT ${TN_NODE_ONLY})
-add_library(tn_server_files OBJECT ${TN_SERVER_FILES})
 target_link_libraries(tn_node_only PUBLIC ${tn_node_world})
-target_link_libraries(tn_server_files PUBLIC ${tn_world})
+list(APPEND tn_node_objects $<TARGET_OBJECTS:tn_node_only>)
 # The only sources that depend on what the libraries offer.
-set_property(SOURCE src/os/file_ring.c PROPERTY COMPILE_DEFINITIONS
+set_property(SOURCE src/common/node_os/file_ring.c PROPERTY COMPILE_DEFINITIONS
     $<$<NOT:$<TARGET_EXISTS:tn::liburing>>:TN_NO_LIBURING>)
-set_property(SOURCE src/api/v3/etcd_http2.c PROPERTY COMPILE_DEFINITIONS ${tn_nghttp2_features})
+set_property(SOURCE src/server/api/v3/etcd_http2.c PROPERTY COMPILE_DEFINITIONS
+    ${tn_nghttp2_features})
 # The status page as C, with the hashes by which browsers know its script and its style.
-set(page ${PROJECT_SOURCE_DIR}/src/api/monitor/page)
+set(page ${PROJECT_SOURCE_DIR}/src/server/api/monitor/page)
 set(page_script "'use strict';\n")
 foreach(part words bytes elements calls watch session charts overview events locks sizes activity
         search durable keys protobuf difference key leases users main)
@@ -130,14 +166,8 @@ string(SHA256 page_style "${page_style}")
 foreach(part bytes script style)
     string(REGEX REPLACE "(..)" "0x\\1," page_${part} "${page_${part}}")
 endforeach()
-configure_file(src/api/monitor/status_page.c.in status_page.c @ONLY)
-target_sources(tn_api PRIVATE ${PROJECT_BINARY_DIR}/status_page.c)
-
-set(tn_objects ${TN_LIBRARY_FOLDERS} node_files server_files)
-set(tn_node_objects ${TN_NODE_FOLDERS} node_files node_only)
-foreach(objects tn_objects tn_node_objects)
-    list(TRANSFORM ${objects} REPLACE ".+" "$<TARGET_OBJECTS:tn_\\0>")
-endforeach()
+configure_file(src/server/api/monitor/status_page.c.in status_page.c @ONLY)
+target_sources(tn_server_api PRIVATE ${PROJECT_BINARY_DIR}/status_page.c)
 
 # The shared library and the benchmarks of the log are optimised across files: that saves a tenth of
 # the instructions of a proposal. Their sources are compiled once more for it (tn_across_files()).
@@ -150,16 +180,6 @@ if(TN_ACROSS_FILES AND CMAKE_BUILD_TYPE MATCHES "Rel" AND NOT TN_SANITIZE AND NO
     check_ipo_supported(RESULT tn_across_works OUTPUT tn_across_why LANGUAGES C)
 endif()
 
-# tn_sources(VARIABLE folders...): every source below src/ in these folders.
-function(tn_sources variable)
-    set(all)
-    foreach(folder IN LISTS ARGN)
-        file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/src/${folder}/*.c)
-        list(APPEND all ${sources})
-    endforeach()
-    set(${variable} ${all} PARENT_SCOPE)
-endfunction()
-
 # tn_across_files(TARGET): it has the library in it, optimised across files; archives behind it
 # serve what is left.
 function(tn_across_files target)
@@ -170,7 +190,6 @@ function(tn_across_files target)
 endfunction()
 if(tn_across_works)
     tn_sources(across ${TN_LIBRARY_FOLDERS})
-    list(REMOVE_ITEM across ${TN_NODE_ONLY})
     add_library(tn_across OBJECT EXCLUDE_FROM_ALL ${across} ${PROJECT_BINARY_DIR}/status_page.c)
     target_link_libraries(tn_across PUBLIC ${tn_world})
     set_target_properties(tn_across PROPERTIES INTERPROCEDURAL_OPTIMIZATION ON)
@@ -180,11 +199,13 @@ if(tn_across_works)
     add_library(tenure_shared SHARED)
     tn_across_files(tenure_shared)
 else()
-    add_library(tenure_shared SHARED ${tn_objects})
+    add_library(tenure_shared SHARED ${tn_library_objects})
 endif()
-add_library(tenure_static STATIC ${tn_objects})
+add_library(tenure_static STATIC ${tn_library_objects})
 add_library(tenure_node_shared SHARED ${tn_node_objects})
 add_library(tenure_node_static STATIC ${tn_node_objects})
+add_library(tenure_client_shared SHARED ${tn_client_objects})
+add_library(tenure_client_static STATIC ${tn_client_objects})
 
 # tn_library(NAME map libraries...): completes the targets NAME_shared and NAME_static. `map` is the
 # file in packaging/ with the exported symbols.
@@ -209,15 +230,14 @@ function(tn_library name map)
 endfunction()
 tn_library(tenure libtenure.map ${tn_world})
 tn_library(tenure_node libtenure.map ${tn_node_world})
-include(packaging/client.cmake)
+tn_library(tenure_client libtenure-client.map ${tn_client_world})
 
 # tenure/sim.h. The shared one has a private copy of the core, of which the linker takes what the
 # simulated world needs. It asks libtenure.so for the version.
-tn_folder(sim)
-tn_folder(harness)
-add_library(tenure_sim_static STATIC $<TARGET_OBJECTS:tn_harness> $<TARGET_OBJECTS:tn_sim>)
+tn_objects(tn_sim_objects sim/harness ${TN_WORLD_FOLDERS} client/protocol)
+add_library(tenure_sim_static STATIC ${tn_sim_objects})
 target_link_libraries(tenure_sim_static PUBLIC tenure_static)
-add_library(tenure_sim_shared SHARED $<TARGET_OBJECTS:tn_harness>)
+add_library(tenure_sim_shared SHARED $<TARGET_OBJECTS:tn_sim_harness>)
 set(tn_sim_symbols ${PROJECT_SOURCE_DIR}/packaging/libtenure-sim.map)
 target_link_libraries(tenure_sim_shared PUBLIC tenure_shared PRIVATE tenure_sim_static)
 target_link_options(tenure_sim_shared PRIVATE LINKER:--version-script=${tn_sim_symbols}
@@ -234,48 +254,39 @@ add_library(tenure::tenure ALIAS tenure_shared)
 add_library(tenure::tenure_static ALIAS tenure_static)
 add_library(tenure::node ALIAS tenure_node_shared)
 add_library(tenure::node_static ALIAS tenure_node_static)
+add_library(tenure::client ALIAS tenure_client_shared)
+add_library(tenure::client_static ALIAS tenure_client_static)
 if(NOT PROJECT_IS_TOP_LEVEL)
     return()
 endif()
 
 # What only the programs and the tests use.
-tn_folder(check)
+tn_objects(tn_check_objects sim/check)
 # The mutants that tenure-sim lists are the patches that there are.
 file(GLOB mutants CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR}/tests/explore/mutants
     tests/explore/mutants/*.patch)
 list(TRANSFORM mutants REPLACE "(.+)\\.patch" "    \"\\1\",")
 list(SORT mutants)
 list(JOIN mutants "\n" mutants)
-configure_file(src/check/explore_mutants.c.in explore_mutants.c)
-target_sources(tn_check PRIVATE ${PROJECT_BINARY_DIR}/explore_mutants.c)
+configure_file(src/sim/check/explore_mutants.c.in explore_mutants.c)
+target_sources(tn_sim_check PRIVATE ${PROJECT_BINARY_DIR}/explore_mutants.c)
 
 # The judges and the simulated world: an archive, so that a program links only what it uses.
-set(tn_judges)
-foreach(folder check sim harness)
-    file(GLOB_RECURSE sources CONFIGURE_DEPENDS src/${folder}/*.c)
-    if(sources)
-        list(APPEND tn_judges $<TARGET_OBJECTS:tn_${folder}>)
-    endif()
-endforeach()
-add_library(tenure_judges INTERFACE)
-if(tn_judges)
-    add_library(tenure_judges_archive STATIC ${tn_judges})
-    set_target_properties(tenure_judges_archive PROPERTIES LINKER_LANGUAGE C)
-    target_link_libraries(tenure_judges INTERFACE tenure_judges_archive)
-endif()
-target_link_libraries(tenure_judges INTERFACE tenure_static)
+add_library(tenure_judges STATIC ${tn_check_objects} ${tn_sim_objects})
+set_target_properties(tenure_judges PROPERTIES LINKER_LANGUAGE C)
+target_link_libraries(tenure_judges PUBLIC tenure_static)
 
-# Programs: each has a folder below src/cmd; src/cmd/cmd_*.c serves them all, and the tests.
-add_library(tenure_cmd INTERFACE)
-file(GLOB cmd_shared CONFIGURE_DEPENDS src/cmd/cmd_*.c)
-if(cmd_shared)
-    add_library(tenure_cmd_archive STATIC ${cmd_shared} $<TARGET_OBJECTS:tn_client>)
-    target_link_libraries(tenure_cmd_archive PUBLIC tenure_static)
-    target_link_libraries(tenure_cmd INTERFACE tenure_cmd_archive)
-endif()
+# Programs: each has a folder below src/cmd. src/cmd/common and the client serve them all, and the
+# tests.
+set(client_folders ${TN_CLIENT_FOLDERS})
+list(REMOVE_ITEM client_folders ${TN_LIBRARY_FOLDERS})
+tn_objects(tn_cmd_objects cmd/common ${client_folders})
+add_library(tenure_cmd STATIC ${tn_cmd_objects})
+set_target_properties(tenure_cmd PROPERTIES LINKER_LANGUAGE C)
+target_link_libraries(tenure_cmd PUBLIC tenure_static)
 # tn_program(NAME stem folder): the target program_<stem>, of the sources in src/cmd/<folder>.
 function(tn_program name stem folder)
-    file(GLOB_RECURSE own CONFIGURE_DEPENDS src/cmd/${folder}/*.c)
+    tn_sources(own cmd/${folder})
     add_executable(program_${stem} ${own})
     target_link_libraries(program_${stem} PRIVATE tenure_cmd)
     set_target_properties(program_${stem} PROPERTIES OUTPUT_NAME ${name})
@@ -295,17 +306,18 @@ target_link_libraries(program_tenure_sim PRIVATE tenure_judges)
 # The server and the command line, each in one file that needs nothing else on its machine:
 # `make static`. The linker warns of functions in the libraries that tenure does not call.
 # Leave these warnings on: with --no-warnings, GNU ld 2.44 also ignores a missing library.
+tn_sources(for_static cmd/static)
 foreach(name tenured tenure)
     add_executable(standalone_${name} EXCLUDE_FROM_ALL $<TARGET_OBJECTS:program_${name}>
-        src/cmd/static_resolver.c)
+        ${for_static})
     set_target_properties(standalone_${name} PROPERTIES OUTPUT_NAME ${name} SKIP_BUILD_RPATH ON
         RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/static)
     target_include_directories(standalone_${name} SYSTEM PRIVATE ${TN_STANDALONE_INCLUDE_DIRS})
     target_link_directories(standalone_${name} PRIVATE ${tn_library_folders})
     target_link_options(standalone_${name} PRIVATE -static-pie)
-    target_link_libraries(standalone_${name} PRIVATE $<TARGET_FILE:tenure_cmd_archive>
+    target_link_libraries(standalone_${name} PRIVATE $<TARGET_FILE:tenure_cmd>
         $<TARGET_FILE:tenure_static> ${TN_STANDALONE_STATIC_LDFLAGS} http_parser crypt m)
-    add_dependencies(standalone_${name} tenure_cmd_archive tenure_static)
+    add_dependencies(standalone_${name} tenure_cmd tenure_static)
 endforeach()
 
 # tenure-sim runs for hours: what it plays is compiled for it alone. The tuning changes no
@@ -314,7 +326,9 @@ endforeach()
 if(tn_across_works)
     include(CheckCCompilerFlag)
     check_c_compiler_flag(-mtune=haswell TN_TUNES_HASWELL)
-    tn_sources(played base wire store lease log convert replica locks etcd kv service start sim)
+    tn_sources(played common/base common/node_base common/locks paxos node/convert node/etcd
+        node/locks node/replica node/start server/etcd server/kv server/locks server/takeover
+        server/service client/protocol ${TN_WORLD_FOLDERS})
     add_library(tn_played OBJECT ${played})
     target_link_libraries(tn_played PRIVATE tn::xxhash)
     target_sources(program_tenure_sim PRIVATE $<TARGET_OBJECTS:tn_played>)

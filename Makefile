@@ -42,7 +42,7 @@ BEFORE_TEST := $(if $(ONLY),only-setup,$(if $(OTHER_SETS),tests,test-setup))
 # Without the longest clusters and unit tests. `make asan` runs those unit tests.
 RUNTIME_TESTS := node/* cluster/* unit/* sim/takeover_test \
     ^log_random_test ^node_file_test ^wal_crash_test ^wal_fault_test \
-    ^cluster/sick_ ^cluster/replacements ^cluster/derived_moves ^cluster/system_calls
+    ^faults/sick_ ^members/replacements ^access/derived_moves ^faults/system_calls
 # The core has no threads, and its searches would take hours under ThreadSanitizer.
 THREAD_TESTS := node/* cluster/* executor_threads_test explore_table_test file_ring_refusal_test \
     latest_test
@@ -191,22 +191,23 @@ mutants: build ## put faults into the code, one at a time, and show that each is
 patroni: build ## PostgreSQL with Patroni on three; also with SERVER=etcd, WITNESS=1, DERIVED=1
 	@tools/setup.sh test patroni
 	@tools/unpack.sh prometheus || true
-	@tests/cluster/patroni.py $(SERVER) $(if $(WITNESS),--witness) $(if $(DERIVED),--derived)
+	@tests/cluster/support/patroni.py $(SERVER) $(if $(WITNESS),--witness) $(if $(DERIVED),--derived)
 
 kubernetes: test-setup build ## its API server on three; also SERVER=etcd, WITNESS=1, DERIVED=1
 	@tools/unpack.sh kubernetes || true
 	@tools/unpack.sh prometheus || true
-	@tests/cluster/kubernetes.py $(SERVER) $(if $(WITNESS),--witness) $(if $(DERIVED),--derived)
+	@tests/cluster/support/kubernetes.py $(SERVER) $(if $(WITNESS),--witness) \
+	    $(if $(DERIVED),--derived)
 
 console: build ## the status page with a million keys; makes its picture for the manual
 	@tools/setup.sh test ci
-	@tests/cluster/console_million.py
-	@tests/cluster/console_picture.py
+	@tests/cluster/support/console_million.py
+	@tests/cluster/support/console_picture.py
 
 clients: build ## python3-etcd3 and tooz run their tests; SERVER=etcd tries etcd instead
 	@tools/setup.sh test clients
 	@tools/unpack.sh etcd3-tests
-	@tests/cluster/clients.py $(SERVER)
+	@tests/cluster/support/clients.py $(SERVER)
 
 languages: build ## the examples in Go, Java and JavaScript take locks and elect a leader
 	@tools/setup.sh test languages
@@ -259,7 +260,7 @@ upgrade: setup ## upgrade three hosts under load, from the last release or from 
 swap: build ## random stores, Patroni and Kubernetes go from etcd to tenure and back
 	@tools/setup.sh test ci hosts deb patroni
 	@tools/unpack.sh etcd
-	@tests/cluster/snapshot.test.py 6
+	@tests/cluster/etcd/snapshot.test.py 6
 	@tests/recipes/all.py swap
 
 trial: build ## upgrade to a patched build with one more feature level, and to two that ignore it
@@ -276,7 +277,7 @@ calls: build ## fail each system call of a member once, at each place
 	@tools/setup.sh test ci
 	@$(SEARCH_AGAIN)
 	@cmake --build build -j $(JOBS) --target test_preloads
-	@tests/cluster/system_calls.test.py --all
+	@tests/cluster/faults/system_calls.test.py --all
 
 tsan: test-setup ## the tests of CI that have threads, under ThreadSanitizer; ONLY=others
 	@test -f build-tsan/build.ninja || cmake --preset tsan $(CONFIGURE)

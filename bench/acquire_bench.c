@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 #include "cluster.h"
-#include "node/node_internal.h"
+#include "node/runtime/node_internal.h"
 
 static uint32_t rounds;
 static uint32_t pairs;

@@ -1,8 +1,8 @@
 """A small client of etcd's gRPC API, which sends many calls at once and needs no library.
 
-A message is bytes. The numbers of the fields are those of src/etcd/messages.c. The client does not
-decode headers, so a call has failed if it ends without a message. It stays at a server that asks it
-to go away.
+A message is bytes. The numbers of the fields are those of src/server/etcd/messages.c. The client
+does not decode headers, so a call has failed if it ends without a message. It stays at a server
+that asks it to go away.
 """
 import io
 import socket

@@ -14,7 +14,7 @@ import sys
 import tempfile
 import urllib.request
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests" / "cluster"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/cluster/support"))
 import cluster  # noqa: E402
 import growing  # noqa: E402
 

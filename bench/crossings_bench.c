@@ -1,7 +1,7 @@
 /* How often one proposal crosses the border between the replica and the runtime, and how often it
  * reads the clock: crossings_bench PROPOSALS. The leader of three members proposes one value after
- * the other. Calls of the world's functions (replica/replica.h) and of tn__clock_*() are counted on
- * all members meanwhile: the linker puts counting functions in their places.
+ * the other. Calls of the world's functions (node/replica/replica.h) and of tn__clock_*() are
+ * counted on all members meanwhile: the linker puts counting functions in their places.
  *
  * Prints one JSON object a member: its role, and counts for one proposal. What leases and timers
  * cost meanwhile is in them. */
@@ -15,7 +15,7 @@
 #include <tenure/group.h>
 
 #include "cluster.h"
-#include "replica/replica.h"
+#include "node/replica/replica.h"
 
 enum count { SEND, WRITE, WAKE, READ, NOTIFY, CLOCK, COUNTS };
 static const char *const names[COUNTS] = {"send", "write", "wake", "read", "notify", "clock"};

@@ -10,12 +10,12 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "base/assert.h"
-#include "base/numbers.h"
-#include "base/random.h"
-#include "kv/kv_internal.h"
-#include "kv/kv_pause.h"
-#include "os/memory.h"
+#include "common/base/assert.h"
+#include "common/base/numbers.h"
+#include "common/base/random.h"
+#include "server/kv/kv_internal.h"
+#include "server/kv/kv_pause.h"
+#include "common/node_os/memory.h"
 
 #define ROUNDS 3U
 #define STEPS_MAX (1U << 20)

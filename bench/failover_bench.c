@@ -14,9 +14,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/random.h"
+#include "common/base/random.h"
 #include "cluster.h"
-#include "node/node_internal.h"
+#include "node/runtime/node_internal.h"
 
 #define LEASE_NS TN_SECOND
 

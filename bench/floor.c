@@ -20,7 +20,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/crc32c.h"
+#include "common/node_base/crc32c.h"
 #include "cluster.h"
 
 #define FOLLOWERS 2

@@ -14,7 +14,7 @@
 
 #include <tenure/group.h>
 
-#include "base/random.h"
+#include "common/base/random.h"
 #include "cluster.h"
 
 #define LEASE_NS TN_SECOND

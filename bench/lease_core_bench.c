@@ -12,9 +12,9 @@
 
 #include <tenure/lease.h>
 
-#include "base/assert.h"
+#include "common/base/assert.h"
 #include "mailbox.h"
-#include "replica/replica.h"
+#include "node/replica/replica.h"
 
 #define NODES 3U
 #define PAGE 4096U

@@ -14,10 +14,10 @@
 
 #include <tenure/limits.h>
 
-#include "base/assert.h"
-#include "base/crc32c.h"
+#include "common/base/assert.h"
+#include "common/node_base/crc32c.h"
 #include "mailbox.h"
-#include "replica/replica.h"
+#include "node/replica/replica.h"
 
 #define NODES 3U
 

@@ -4,8 +4,8 @@
 
 #include <string.h>
 
-#include "base/assert.h"
-#include "os/memory.h"
+#include "common/base/assert.h"
+#include "common/node_os/memory.h"
 
 /* Take the bytes of a frame, and leave a buffer for the next one. */
 static inline void mailbox_put(struct tn__buffer *box, struct tn__buffer *frame)

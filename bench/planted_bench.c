@@ -2,7 +2,7 @@
  * Each line is "fault SECONDS" or "sound SECONDS". A wrong verdict ends it with status 1. */
 #include <stdio.h>
 
-#include "os/clock.h"
+#include "common/os/clock.h"
 #include "support/ledger.h"
 
 static bool measure(enum ledger_fault fault, bool has_files)

@@ -16,7 +16,7 @@ from calls import Connection, field, integer
 from distance import Distance
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
-sys.path.insert(0, str(ROOT / "tests" / "cluster"))
+sys.path.insert(0, str(ROOT / "tests/cluster/support"))
 import cluster as cluster  # type: ignore[import]  # noqa: E402
 import etcd_servers  # type: ignore[import]  # noqa: E402
 

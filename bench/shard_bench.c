@@ -14,8 +14,8 @@
 
 #include <tenure/tenure.h>
 
-#include "base/random.h"
-#include "os/clock.h"
+#include "common/base/random.h"
+#include "common/os/clock.h"
 
 enum { MEMBERS = 9, GROUPS = 30, VALUE_BYTES_MAX = 1 << 16 };
 

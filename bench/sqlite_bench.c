@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 #define CLIENTS_MAX 64
 #define VALUE_BYTES_MAX 2048

@@ -20,13 +20,13 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/assert.h"
-#include "base/crc32c.h"
-#include "os/clock.h"
-#include "os/file_posix.h"
-#include "os/file_probe.h"
-#include "os/memory.h"
-#include "store/wal.h"
+#include "common/base/assert.h"
+#include "common/node_base/crc32c.h"
+#include "common/os/clock.h"
+#include "common/node_os/file_posix.h"
+#include "common/node_os/file_probe.h"
+#include "common/node_os/memory.h"
+#include "paxos/disk/wal.h"
 
 enum {
     ENTRIES = 64,

@@ -6,6 +6,7 @@
 #   tn_world            the targets that libtenure uses
 #   tn_modules          their names for pkg-config, without libuv, whose archive has another one
 #   tn_node_world, tn_node_modules   the same for libtenure-node
+#   tn_client_world     the targets that libtenure-client uses
 #   tn_library_folders  the folders of the product's libraries that the linker does not search
 #   tn_nghttp2_features a macro for each optional function that nghttp2 has
 include(CheckSymbolExists)
@@ -127,6 +128,7 @@ tn_nghttp2_feature(TN_HAS_EXTENSIBLE_PRIORITIES nghttp2_session_change_extpri_st
 tn_nghttp2_feature(TN_HAS_RESET_LIMIT nghttp2_option_set_stream_reset_rate_limit)
 tn_nghttp2_feature(TN_HAS_GLITCH_LIMIT nghttp2_option_set_glitch_rate_limit)
 
+set(tn_client_world tn::openssl tn::jansson tn::http_parser Threads::Threads)
 set(tn_node_world tn::libuv tn::openssl Threads::Threads m)
 set(tn_node_modules openssl)
 if(TARGET tn::liburing)
@@ -143,8 +145,8 @@ if(NOT PROJECT_IS_TOP_LEVEL)
     return()
 endif()
 
-# For tenured. Versions 3.0.0 and 3.0.1 overwrite memory (src/os/memory.h), and Debian 13 has one.
-# That of conda-forge has no effect, because it does not replace malloc().
+# For tenured. Versions 3.0.0 and 3.0.1 overwrite memory (src/common/node_os/memory.h), and Debian
+# 13 has one. That of conda-forge has no effect, because it does not replace malloc().
 # mimalloc's own installation puts its header into a folder with the version.
 find_library(TN_MIMALLOC_LINK_LIBRARIES mimalloc)
 cmake_path(GET TN_MIMALLOC_LINK_LIBRARIES PARENT_PATH folder)

@@ -42,10 +42,11 @@ MANUAL = ("internals/lease.md", "internals/log.md", "internals/simulation.md")
 # The scenario player and its dependencies. No scenario starts the etcd server, so the server's host
 # is left out. Its functions remain unresolved imports of the module, and the page aborts a run that
 # calls one.
-SOURCES = ("base/*.c", "wire/*.c", "store/*.c", "lease/*.c", "log/*.c", "convert/*.c",
-           "replica/**/*.c", "check/growing_text.c", "check/sequence.c", "check/linear*.c",
-           "sim/scenario/*.c", "sim/world/*.c", "sim/judges/lease_judge*.c",
-           "sim/judges/log_judge*.c", "sim/judges/members_truth.c", "locks/lease_forward_note.c")
+SOURCES = ("common/base/*.c", "common/node_base/*.c", "paxos/*/*.c", "node/convert/*.c",
+           "node/replica/**/*.c", "sim/check/growing_text.c", "sim/check/sequence.c",
+           "sim/check/linear*.c", "sim/scenario/*.c", "sim/world/*.c", "sim/judges/lease_judge*.c",
+           "sim/judges/log_judge*.c", "sim/judges/members_truth.c",
+           "node/locks/lease_forward_note.c")
 LEFT_OUT = ("world_service*.c", "world_streams*.c")
 
 RULES = """

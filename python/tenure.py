@@ -98,7 +98,8 @@ _BALANCER_TRIES = 3  # adoptions without a pause at a single endpoint, which may
 _RELEASE_SECONDS = 2.0
 _RELEASE_PAUSE = 0.05
 
-# The check for the other kind of lock. src/locks/other_kind.h explains its rules and these times.
+# The check for the other kind of lock. src/common/locks/other_kind.h explains its rules and these
+# times.
 _CHECK_TTL = 0.2
 _CHECK_QUEUE = 0.5
 _CHECK_REFUSALS_MAX = 20
@@ -2194,9 +2195,10 @@ class _ServerClaim(_Claim):
 
 
 class _KindCheck:
-    """One check for the other kind of lock, by a claim that has its lock. src/locks/other_kind.h
-    has the rules. The check shares the claim's connection, and the lock is renewed between two
-    requests. If one takes a third of the lock's time, the claim renews on a new connection."""
+    """One check for the other kind of lock, by a claim that has its lock.
+    src/common/locks/other_kind.h has the rules. The check shares the claim's connection, and the
+    lock is renewed between two requests. If one takes a third of the lock's time, the claim renews
+    on a new connection."""
 
     def __init__(self, claim: _ServerClaim) -> None:
         self._claim = claim

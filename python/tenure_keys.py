@@ -588,7 +588,7 @@ class _Follower:
     Silence on a stream proves nothing. So a *check* reads the range linearizably at the same
     endpoint: on each new stream, and after each silent `timeout`. If a key has changed at `_next`
     or later, or the number of keys is not as delivered, the stream must soon send something. Else
-    it is *overdue*. src/locks/watch/watch_client.h has the reasons, and these invariants:
+    it is *overdue*. src/client/protocol/watch_client.h has the reasons, and these invariants:
 
     W1  `_next` passes a revision only if all changes up to it were delivered.
     W2  Only a linearizable read can show that the store has gone back.

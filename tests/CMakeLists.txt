@@ -1,4 +1,4 @@
-# Every tests/<folder>/<stem>_test.c is started as build/tests/<stem>_test, and linked with the
+# Every <stem>_test.c below tests/ is started as build/tests/<stem>_test, and linked with the
 # static objects (so hidden symbols need no test-only exports). tools/test.py runs them all.
 if(NOT TARGET tn::cmocka)
     tn_leave_out(cmocka tests)
@@ -32,27 +32,23 @@ if(test_support)
     target_link_libraries(test_support PUBLIC tenure_judges tn::cmocka)
 endif()
 
-# Linking costs as much as compiling, so tests share programs: one for each folder, and in unit/ one
-# for each of these first words. build/tests/<stem>_test is a symbolic link, and the program runs
-# the main() of that name. A test that replaces a function of the library or the system is alone.
-# house/programs.test.py names one that is missing here.
-set(unit_words cmd lease log wal)
+# Linking costs as much as compiling, so tests share programs: one for each folder.
+# build/tests/<stem>_test is a symbolic link, and the program runs the main() of that name. A test
+# that replaces a function of the library or the system is alone. house/programs.test.py names one
+# that is missing here.
 set(tests_alone api_probes backup backup_read backup_schedule dial_names first_symbols group_threads
     "kv(_.*)?" listener_memory log_check planner_check "renewals.*" replica_logs "service.*"
     system_state without_server)
 list(JOIN tests_alone | tests_alone)
-file(GLOB test_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */*_test.c)
+file(GLOB_RECURSE test_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *_test.c)
 if(NOT TARGET tn::leveldb)
     tn_leave_out(LevelDB tests/leveldb_test)
     list(REMOVE_ITEM test_sources engines/leveldb_test.c)
 endif()
 foreach(source IN LISTS test_sources)
-    string(REGEX MATCH "^([^/]+)/(([^_]+).*)\\.c$" _ ${source})
+    string(REGEX MATCH "^(.+)/(.+)\\.c$" _ ${source})
     set(stem ${CMAKE_MATCH_2})
-    set(program ${CMAKE_MATCH_1}_tests)
-    if(CMAKE_MATCH_1 STREQUAL unit AND CMAKE_MATCH_3 IN_LIST unit_words)
-        set(program unit_${CMAKE_MATCH_3}_tests)
-    endif()
+    string(REPLACE / _ program ${CMAKE_MATCH_1}_tests)
     if(stem MATCHES "^(${tests_alone})_test$")
         set(program ${stem}_alone)
     endif()
@@ -98,8 +94,8 @@ if(TARGET tn::leveldb)
     target_link_libraries(engines_tests PRIVATE tn::leveldb)
 endif()
 
-# What tests/cluster/*.test.py starts: build/tests/<stem>.
-file(GLOB cluster_sources CONFIGURE_DEPENDS cluster/*.c)
+# What the tests of tests/cluster start: build/tests/<stem>.
+file(GLOB cluster_sources CONFIGURE_DEPENDS cluster/programs/*.c)
 foreach(source IN LISTS cluster_sources)
     get_filename_component(stem ${source} NAME_WE)
     add_executable(${stem} ${source})

@@ -3,7 +3,7 @@
 
     tools/amalgamate.py [DIR]     DIR is build/ if it is left out
 
-The core is every pure folder (ARCHITECTURE.md) except the one for HTTP. It makes all decisions of a
+The core is every pure folder (ARCHITECTURE.md) except those for HTTP. It makes all decisions of a
 node and makes no system call, so a program can run it in its own event loop. The header has the
 lease machine, the log machine, the replica, the key-value state machine and the service.
 
@@ -15,10 +15,13 @@ import re
 import subprocess
 import sys
 
+from tidy import HTTP, PURE
+
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-FOLDERS = "base wire store etcd lease log kv convert replica service locks start".split()
-INTERFACE = """tenure/error.h tenure/version.h tenure/lease.h tenure/log.h replica/replica.h
-    locks/lease_clients.h replica/peers/greeting.h kv/kv.h service/etcd_call.h""".split()
+FOLDERS = [folder for folder in PURE if folder not in HTTP]
+INTERFACE = """tenure/error.h tenure/version.h tenure/lease.h tenure/log.h node/replica/replica.h
+    server/locks/lease_clients.h node/replica/peers/greeting.h server/kv/kv.h
+    server/service/etcd_call.h""".split()
 INCLUDE = re.compile(r'^#include [<"](.+)[>"]\n', re.MULTILINE)
 
 INTRODUCTION = """\

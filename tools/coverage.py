@@ -3,7 +3,7 @@
 
     tools/coverage.py --build DIR --reset     before the tests: forget earlier runs
     tools/coverage.py --build DIR [--runtime] after them
-    tools/coverage.py --build DIR --service   after the simulator: 85 % of src/service as a whole
+    tools/coverage.py --build DIR --service   after the simulator: 85 % of src/server/service
 
 DIR is a build with TN_COVERAGE. A process that is killed counts nothing, so the figures are too
 low, if anything. --runtime leaves out tenure-sim, which the runtime's tests do not run.
@@ -16,19 +16,22 @@ import sys
 
 SHARE_MIN = 0.5
 SERVICE_SHARE_MIN = 0.85
-SIMULATOR = ("src/check/", "src/sim/", "src/cmd/sim/")
+SIMULATOR = ("src/sim/", "src/cmd/sim/")
 # Sources whose coverage cannot be measured, each with the reason.
 UNCOUNTED = {
-    "src/cmd/static_resolver.c": "only the static programs have it (tests/install/static.test.py)",
-    "src/os/assert.c": "it ends the process before the counts are written",
-    "src/os/shortage.c": "it ends the process by _exit() (tests/cluster/system_calls.test.py)",
-    "src/api/port/api_waiting.c":
-        "a node that waits ends by _exit() (tests/cluster/founding.test.py)",
-    "src/cmd/cmd_guard_process.c": "the guard ends by _exit() (tests/unit/cmd_guard_test.c)",
+    "src/cmd/static/static_resolver.c":
+        "only the static programs have it (tests/install/static.test.py)",
+    "src/common/os/assert.c": "it ends the process before the counts are written",
+    "src/common/node_os/shortage.c":
+        "it ends the process by _exit() (tests/cluster/faults/system_calls.test.py)",
+    "src/server/api/port/api_waiting.c":
+        "a node that waits ends by _exit() (tests/cluster/members/founding.test.py)",
+    "src/cmd/common/cmd_guard_process.c":
+        "the guard ends by _exit() (tests/unit/cmd/common/cmd_guard_test.c)",
     "src/cmd/tenured/daemon_allocator.c":
-        "a build with sanitizers has their allocator (tests/cluster/allocator.test.py)",
+        "a build with sanitizers has their allocator (tests/cluster/daemon/allocator.test.py)",
     "src/cmd/tenured/daemon_init.c":
-        "process 1 ends by _exit() (tests/cluster/process_one.test.py)",
+        "process 1 ends by _exit() (tests/cluster/daemon/process_one.test.py)",
     "src/cmd/sim/simulate_explore.c": "make explore and make mutants run most of it",
 }
 
@@ -52,10 +55,10 @@ def has_code(name: str, build: pathlib.Path) -> bool:
 
 
 def check_service(root: pathlib.Path, build: pathlib.Path) -> int:
-    lines = [was_run for source in sorted(root.glob("src/service/*.c"))
+    lines = [was_run for source in sorted(root.glob("src/server/service/*.c"))
              for was_run in lines_of(source, source.relative_to(root).as_posix(), build).values()]
     share = sum(lines) / max(len(lines), 1)
-    print(f"src/service: {sum(lines)} of {len(lines)} lines have run ({share:.1%}); "
+    print(f"src/server/service: {sum(lines)} of {len(lines)} lines have run ({share:.1%}); "
           f"{SERVICE_SHARE_MIN:.0%} must")
     return 1 if share < SERVICE_SHARE_MIN else 0
 
@@ -67,7 +70,8 @@ def main() -> int:
     parser.add_argument("--build", type=pathlib.Path, required=True, metavar="DIR")
     parser.add_argument("--reset", action="store_true", help="forget earlier runs")
     parser.add_argument("--runtime", action="store_true", help="leave out tenure-sim")
-    parser.add_argument("--service", action="store_true", help="only src/service, as a whole")
+    parser.add_argument("--service", action="store_true",
+                        help="only src/server/service, as a whole")
     parser.add_argument("--all", action="store_true", help="print the share of each file")
     arguments = parser.parse_args()
     root, build = arguments.root.resolve(), arguments.build.resolve()

@@ -39,12 +39,13 @@ PATIENCE = 60  # a fault may make a test hang; without one none takes so long
 
 # What looks at drawn faults, beside the tests that are named like the source.
 DRAWN_TESTS = {
-    "src/replica": ["--workload log --seed 1 --seeds 60", "unit/*_test", "sim/*_test",
-                    "node/*_test"],
-    "src/locks": ["unit/*_test", "sim/*_test", "node/*_test"],
-    "src/node": ["node/*_test"],
-    "src/service": ["--workload store --seed 1 --seeds 300", "unit/service*_test",
-                    "unit/renewals*_test", "node/etcd*_test"],
+    "src/node/replica": ["--workload log --seed 1 --seeds 60", "unit/*_test", "sim/*_test",
+                         "node/*_test"],
+    "src/server/locks": ["unit/*_test", "sim/*_test", "node/*_test"],
+    "src/client/protocol": ["unit/*_test", "sim/*_test", "node/*_test"],
+    "src/node/runtime": ["node/*_test"],
+    "src/server/service": ["--workload store --seed 1 --seeds 300", "unit/server/service/*_test",
+                           "node/etcd*_test"],
 }
 OPERATORS = [
     (r" < ", " <= "), (r" <= ", " < "), (r" > ", " >= "), (r" >= ", " > "),
@@ -166,11 +167,11 @@ class Drawn:
     """One line of the sources, changed."""
 
     def __init__(self, name, number, before, after):
-        folder, file = "/".join(name.split("/")[:2]), name.rsplit("/", 1)[1]
+        folder, file = "/".join(name.split("/")[:3]), name.rsplit("/", 1)[1]
         words = file[:-len(".c")].split("_")
         parts = [words, words[1:], words[:2], words[:1]]
         named = ["*/" + "_".join(part) + "*_test" for part in parts if part]
-        named = [test for test in named if any((ROOT / "tests").glob(test + ".c"))]
+        named = [test for test in named if any((ROOT / "tests").rglob(test + ".c"))]
         self.tests = sorted(named[:1] + DRAWN_TESTS[folder], key=lambda test: test[:2] != "--")
         self.name = f"{name}:{number + 1}"
         self.files, self.number, self.before, self.after = [name], number, before, after

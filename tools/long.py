@@ -50,7 +50,7 @@ STEPS = {
     "clients": "make clients",
     "languages": "make languages",
     "site": "tools/setup.sh ci && tests/house/site.test.py --playground",
-    "status-page": "make build && tools/setup.sh ci && tests/cluster/console_million.py",
+    "status-page": "make build && tools/setup.sh ci && tests/cluster/support/console_million.py",
     "seeds": f"{SEEDS} --seeds 2000 --events 8000",
     **{f"seeds-{workload}": f"{SEEDS} --seeds 2000 --workload {workload}"
        for workload in ("lease", "log", "store")},
@@ -72,7 +72,7 @@ STEPS = {
        f"{FAULT_PARTS}" for part in range(1, FAULT_PARTS + 1)},
     "recipes": "tools/unpack.sh kubernetes; tools/setup.sh patroni && make recipes",
     "hosts": "make hosts",
-    "swap": "make build && tests/cluster/snapshot.test.py 6",  # the recipes have the rest
+    "swap": "make build && tests/cluster/etcd/snapshot.test.py 6",  # the recipes have the rest
     "trial": "make trial",
     "calls": "make calls",
     "explore": "make explore",

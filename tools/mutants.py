@@ -28,13 +28,15 @@ import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PATCHES = ROOT / "tests" / "explore" / "mutants"
-SOURCES = ["src/lease/lease_acceptor.c", "src/lease/lease_proposer.c", "src/lease/ceiling.c",
-           "src/lease/voter.c", "src/lease/voter_change.c", "src/log/log_acceptor.c",
-           "src/log/log_proposer.c", "src/log/log_learner.c", "src/log/log_configuration.c",
-           "src/log/log_read_lease.c", "src/check/log_rows.c",
-           "src/base/text.c", "src/check/lease_rows.c", "src/cmd/sim/simulate_search.c",
+SOURCES = ["src/paxos/lease/lease_acceptor.c", "src/paxos/lease/lease_proposer.c",
+           "src/paxos/lease/ceiling.c", "src/paxos/lease/voter.c", "src/paxos/lease/voter_change.c",
+           "src/paxos/log/log_acceptor.c", "src/paxos/log/log_proposer.c",
+           "src/paxos/log/log_learner.c", "src/paxos/log/log_configuration.c",
+           "src/paxos/log/log_read_lease.c", "src/sim/check/log_rows.c", "src/common/base/text.c",
+           "src/sim/check/lease_rows.c", "src/cmd/sim/simulate_search.c",
            "tests/explore/mutants/explorer.c"]
-FOLDERS = ["include", "src/base", "src/lease", "src/log", "src/check"]
+FOLDERS = ["include", "src/common/base", "src/common/node_base", "src/paxos/lease", "src/paxos/log",
+           "src/sim/check"]
 FILES = ["src/cmd/sim/simulate_search.c", "src/cmd/sim/simulate_search.h",
          "tests/explore/mutants/explorer.c"]
 FLAGS = ["-std=c17", "-O2", "-Wall", "-Wno-unused-function", "-Wno-unused-parameter"]
@@ -64,7 +66,7 @@ class Mutant:
 
 
 def sources():
-    found = (ROOT / "src/check").glob("explore*.c")
+    found = (ROOT / "src/sim/check").glob("explore*.c")
     explore = sorted(p.relative_to(ROOT).as_posix() for p in found)
     return SOURCES + explore
 

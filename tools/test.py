@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Runs every test and counts what they say.
 
-A test program is either build/tests/<stem>_test, built from tests/*/<stem>_test.c, or an
-executable script tests/*/<name>.test.sh or .test.py. Both speak TAP: `ok`, `not ok`, a
+A test program is either build/tests/<stem>_test, built from tests/**/<stem>_test.c, or an
+executable script tests/**/<name>.test.sh or .test.py. Both speak TAP: `ok`, `not ok`, a
 `# SKIP reason`, a plan `1..N` (several plans add up). The runner trusts nobody: a program that
 dies, exits nonzero without a failing line, keeps less than its plan, prints no test at all, takes
 too long or leaves processes behind counts as one failure.
@@ -173,16 +173,17 @@ def failures_in(text: str) -> list[str]:
 def discover(source, build):
     """The programs of a tree, built or not, and the built ones whose source is gone."""
     programs = []
-    sources = {path.stem: path for path in source.glob("tests/*/*_test.c")}
+    sources = {path.stem: path for path in source.glob("tests/*/**/*_test.c")}
     stale = [path for path in sorted(build.glob("tests/*_test")) if path.name not in sources]
     for name, text in sorted(sources.items()):
-        program = Program(f"{text.parent.name}/{name}", build / "tests" / name,
-                          targets=(f"tests/{name}",), packages=test_packages.OF_C_TEST)
+        program = Program(str(text.relative_to(source / "tests").with_suffix("")),
+                          build / "tests" / name, targets=(f"tests/{name}",),
+                          packages=test_packages.OF_C_TEST)
         program.read_marks(text)
         programs.append(program)
-    for pattern in ("tests/*/*.test.sh", "tests/*/*.test.py"):
+    for pattern in ("tests/*/**/*.test.sh", "tests/*/**/*.test.py"):
         for path in sorted(source.glob(pattern)):
-            program = Program(f"{path.parent.name}/{path.name}", path)
+            program = Program(str(path.relative_to(source / "tests")), path)
             program.read_marks(path)
             programs.append(program)
     return programs, stale

@@ -18,36 +18,49 @@ import sys
 import tempfile
 from collections.abc import Iterator
 
-# ---- who may include whom: a folder may include every folder of a lower level, and itself
+# ---- who may include whom. A *folder* is a subfolder of a part, such as paxos/lease.
 
-LEVELS = {
-    "base": 0,
-    "wire": 1, "store": 1, "http": 1, "etcd": 1,
-    "lease": 2, "log": 2, "kv": 2, "convert": 2,
-    "replica": 3, "service": 3, "locks": 3, "net": 3, "os": 3, "check": 3,
-    "start": 4,
-    "flags": 5, "node": 5, "sim": 5,
-    "backup": 6, "harness": 6, "client": 6,
-    "entry": 7,
-    "api": 8,
-    "cmd": 9,
+# The other parts that a part may use.
+PARTS = {"common": "", "paxos": "common", "node": "common paxos", "server": "common paxos node",
+         "client": "common", "sim": "common paxos node server client",
+         "cmd": "common paxos node server client sim"}
+# The levels inside each part. A folder may use those of earlier levels, and those that + joins to
+# it. * marks a pure folder, which uses only pure ones.
+ORDER = {
+    "common": ["*base", "*node_base *http *locks os", "node_os net", "flags"],
+    "paxos": ["*wire *disk", "*lease *log"],
+    "node": ["*convert *etcd *locks net", "*replica", "*start", "flags runtime", "backup", "entry"],
+    "server": ["*http *etcd flags", "*kv *locks *takeover", "*service backup", "api"],
+    "client": ["*protocol", "calls+http+keys+locks+public"],
+    "sim": ["check", "calm+clients+faults+jobs+judges+scenario+simulation+start+world", "harness"],
+    "cmd": ["common static", "sim tenure tenured"],
 }
-# Folders below that a folder does without all the same.
-BARRED = {"replica": {"http", "etcd", "kv"}, "sim": {"net", "os", "http"},
-          "locks": {"http", "etcd", "kv"},
-          "client": {"wire", "store", "lease", "log", "kv", "replica", "service", "start", "node"},
-          "start": {"net", "os", "check", "http", "kv", "service", "locks"},
-          "service": {"wire", "store", "http", "lease", "log", "convert"}}
-# Headers that these folders do without: node_front.h has what they may use of a node.
-HIDDEN = {header: {"api", "backup", "entry"}
-          for header in ("node/node_internal.h", "node/group/node_groups.h")}
-# What a folder may call although a higher one defines it: the end of an assertion, the reply of a
-# state machine, and the table by which the server attaches.
-CALLS_UP = {"tn__assert_failed", "tn_execution_reply", "tn__server_hooks"}
+# Each folder's level, and its word in ORDER.
+PLACES = {f"{part}/{name}": (level, word) for part, levels in ORDER.items()
+          for level, words in enumerate(levels) for word in words.split()
+          for name in word.lstrip("*").split("+")}
+PURE = tuple(folder for folder, (_, word) in PLACES.items() if word.startswith("*"))
+# The simulated world and the checkers. They use only each other and pure folders.
+SIMULATED = tuple(one for one in PLACES if one.startswith("sim/") and one != "sim/harness")
+# Folders that a folder does without all the same.
+HTTP = {"common/http", "server/http"}
+CONSENSUS = {"paxos/wire", "paxos/disk", "paxos/lease", "paxos/log", "node/convert", "node/locks",
+             "node/replica", "node/start", "server/locks", "server/takeover"}
+BARRED = {"node/replica": {"node/etcd", "node/locks"},
+          "server/locks": HTTP | {"node/etcd", "node/replica", "node/start", "server/etcd"},
+          "server/takeover": HTTP, "server/http": CONSENSUS,
+          **dict.fromkeys(("server/etcd", "server/kv", "server/service"), HTTP | CONSENSUS),
+          **dict.fromkeys(SIMULATED, HTTP)}
+# The lists of these libraries' folders in CMakeLists.txt. Such a folder uses only its list.
+LIBRARIES = {"libtenure-client": "TN_CLIENT_FOLDERS", "libtenure-node": "TN_NODE_FOLDERS"}
 # Folders that ask the replica by its functions, and read none of its fields.
-REPLICA_CALLERS = {"api", "backup", "entry"}
-PURE = ("base", "wire", "store", "http", "etcd", "lease", "log", "kv", "convert", "replica",
-        "service", "locks", "start")
+REPLICA_CALLERS = {"server/api", "server/backup", "node/backup", "node/entry"}
+# Headers that these folders do without: node_front.h has what they may use of a node.
+HIDDEN = {"node/runtime/node_internal.h", "node/runtime/group/node_groups.h"}
+# What each folder may call: the end of an assertion, what the public header offers to a state
+# machine, and the table by which the server attaches.
+CALLS_UP = {"tn__assert_failed", "tn_execution_reply", "tn_checkpoint_read", "tn_checkpoint_write",
+            "tn__server_hooks"}
 
 # ---- which headers from outside a folder may use
 
@@ -63,40 +76,38 @@ SYSTEM_HEADERS = VALUE_HEADERS | set("""inttypes.h fnmatch.h
     sys/timerfd.h sys/types.h sys/uio.h sys/un.h sys/utsname.h sys/wait.h termios.h
     threads.h time.h unistd.h wchar.h""".split())
 PUBLIC_HEADERS = set("stdarg.h stdbool.h stddef.h stdint.h".split())
+# A folder without a row has that of its part.
 OUTSIDE = {
-    "base": VALUE_HEADERS | {"stdatomic.h", "sys/auxv.h"},
-    "lease": VALUE_HEADERS,
-    "log": VALUE_HEADERS,
-    "replica": VALUE_HEADERS | {"stdatomic.h"},
-    "wire": VALUE_HEADERS,
-    "store": VALUE_HEADERS,
-    "convert": VALUE_HEADERS,
-    "http": VALUE_HEADERS | {"http_parser.h"},
-    "etcd": VALUE_HEADERS,
-    "kv": VALUE_HEADERS | {"xxhash.h"},
-    "service": VALUE_HEADERS | {"xxhash.h"},
-    "locks": VALUE_HEADERS | {"xxhash.h"},
-    "start": VALUE_HEADERS | {"xxhash.h"},
-    "os": SYSTEM_HEADERS | {"liburing.h", "linux/close_range.h", "linux/stat.h"},
-    "net": SYSTEM_HEADERS | {"uv.h", "openssl/"},
-    "check": VALUE_HEADERS | {"errno.h", "math.h", "pthread.h", "sched.h", "stdatomic.h",
-                              "inttypes.h", "stdlib.h", "sys/mman.h", "time.h", "unistd.h",
-                              "xxhash.h"},
-    "node": SYSTEM_HEADERS | {"uv.h", "openssl/"},
-    "harness": SYSTEM_HEADERS | {"ftw.h", "sys/sendfile.h", "xxhash.h"},
-    "backup": SYSTEM_HEADERS | {"openssl/"},
-    "entry": SYSTEM_HEADERS,
+    **dict.fromkeys(PURE, VALUE_HEADERS),
+    "common/node_base": VALUE_HEADERS | {"stdatomic.h", "sys/auxv.h"},
+    "common/http": VALUE_HEADERS | {"http_parser.h"},
+    "common/os": SYSTEM_HEADERS | {"linux/close_range.h"},
+    "common/node_os": SYSTEM_HEADERS | {"liburing.h", "linux/close_range.h", "linux/stat.h"},
+    "common/net": SYSTEM_HEADERS | {"openssl/"},
+    "common/flags": SYSTEM_HEADERS,
+    "node/replica": VALUE_HEADERS | {"stdatomic.h"},
+    "node/net": SYSTEM_HEADERS | {"uv.h", "openssl/"},
+    "node/runtime": SYSTEM_HEADERS | {"uv.h", "openssl/"},
+    "node/backup": SYSTEM_HEADERS | {"openssl/"},
+    "node": SYSTEM_HEADERS,
+    "server/http": VALUE_HEADERS | {"http_parser.h"},
+    **dict.fromkeys(("server/kv", "server/locks", "server/takeover", "server/service"),
+                    VALUE_HEADERS | {"xxhash.h"}),
+    "server/flags": SYSTEM_HEADERS | {"yaml.h"},
+    "server/backup": SYSTEM_HEADERS | {"openssl/"},
+    "server/api": SYSTEM_HEADERS | {"uv.h", "openssl/", "jansson.h", "nghttp2/", "xxhash.h",
+                                    "zlib.h", "crypt.h"},
     "client": SYSTEM_HEADERS | {"openssl/", "jansson.h"},
-    "api": SYSTEM_HEADERS | {"uv.h", "openssl/", "jansson.h", "nghttp2/", "xxhash.h", "zlib.h",
-                               "crypt.h"},
+    "sim/check": VALUE_HEADERS | {"errno.h", "math.h", "pthread.h", "sched.h", "stdatomic.h",
+                                  "inttypes.h", "stdlib.h", "sys/mman.h", "time.h", "unistd.h",
+                                  "xxhash.h"},
+    "sim/harness": SYSTEM_HEADERS | {"ftw.h", "sys/sendfile.h", "xxhash.h"},
     "sim": VALUE_HEADERS | {"errno.h", "inttypes.h", "math.h", "stdlib.h", "xxhash.h"},
-    "flags": SYSTEM_HEADERS | {"yaml.h"},
     "cmd": SYSTEM_HEADERS | {"uv.h", "openssl/", "jansson.h", "nghttp2/", "ares.h"},
 }
-# The sources of libtenure-node, which PARTS names, include none of these, not even indirectly.
+# The sources of libtenure-node include none of these, not even indirectly.
 SERVER_HEADERS = {"ares.h", "crypt.h", "http_parser.h", "jansson.h", "nghttp2/", "xxhash.h",
                   "yaml.h", "zlib.h"}
-PARTS = pathlib.Path("src/entry/parts.cmake")
 
 # ---- sizes
 
@@ -112,8 +123,8 @@ BANNED_CALLS = {
     "strcpy": "copy with a bound", "strcat": "append with a bound",
     "sprintf": "use snprintf", "vsprintf": "use vsnprintf", "gets": "read with a bound",
     "rand": "take randomness as a value", "srand": "take randomness as a value",
-    "time": "elapsed time only: use the clock of src/os",
-    "gettimeofday": "elapsed time only: use the clock of src/os",
+    "time": "elapsed time only: use the clock of src/common/os",
+    "gettimeofday": "elapsed time only: use the clock of src/common/os",
     "strtok": "parse without hidden state", "atoi": "parse with a check",
     "alloca": "take a bounded array",
 }
@@ -208,43 +219,63 @@ def allowed_outside(allowed, header):
     return header in allowed or any(a.endswith("/") and header.startswith(a) for a in allowed)
 
 
+def folder_of(path: pathlib.Path) -> str:
+    """paxos/lease for each file below src/paxos/lease."""
+    return "/".join(path.parent.parts[1:3])
+
+
+def folders_of(tree: Tree, library: str) -> list[str]:
+    found = re.search(rf"set\({LIBRARIES[library]} ([^)]*)",
+                      tree.text(pathlib.Path("CMakeLists.txt")))
+    return found[1].split() if found else []
+
+
+def objection(folder: str, target: str) -> str:
+    """Why a folder may not use another one, by PARTS and ORDER. Empty if it may."""
+    part, other = folder.split("/")[0], target.split("/")[0]
+    if part != other and other not in PARTS[part].split():
+        return f"{part} does without {other}"
+    if part == other and PLACES[target] != PLACES[folder] and \
+            PLACES[target][0] >= PLACES[folder][0]:
+        return "it is not of a lower level"
+    if target not in PURE and (folder in PURE or folder in SIMULATED and target not in SIMULATED):
+        return "it is not pure"
+    return "it does without" if target in BARRED.get(folder, ()) else ""
+
+
 def check_include_direction(tree):
+    libraries = {library: folders_of(tree, library) for library in LIBRARIES}
     for path in tree.below("src"):
-        folder = path.parts[1]
-        if folder not in LEVELS:
-            yield path, 1, f"folder {folder} has no level: enter it in LEVELS"
+        folder = folder_of(path)
+        if folder not in PLACES:
+            yield path, 1, f"folder {folder} has no level: enter it in ORDER"
             continue
         for number, quote, header in includes(tree, path):
-            target = header.split("/")[0]
+            target = folder_of(pathlib.Path("src", header))
             if quote == "<" or target == folder:
                 continue
-            if target not in LEVELS or "/" not in header:
-                yield path, number, f'write "folder/header.h", not "{header}"'
-            elif LEVELS[target] >= LEVELS[folder]:
-                yield path, number, f"{folder} may not include {target}: includes only point down"
-            elif target in BARRED.get(folder, ()):
-                yield path, number, f"{folder} may not include {target}: it does without"
-            elif folder in HIDDEN.get(header, ()):
-                yield path, number, f"{folder} may not include {header}: use node/node_front.h"
-
-
-def is_listed(tree: Tree, name: str, path: pathlib.Path) -> bool:
-    """Whether the list TN_<name> of PARTS has this source, or its folder."""
-    found = re.search(rf"set\(TN_{name} ([^)]*)", tree.text(PARTS))
-    return found is not None and any(path.is_relative_to(f"src/{one}") for one in found[1].split())
+            lacking = [library for library, folders in libraries.items()
+                       if folder in folders and target not in folders]
+            if target not in PLACES:
+                yield path, number, f'write "part/folder/header.h", not "{header}"'
+            elif why := objection(folder, target):
+                yield path, number, f"{folder} may not include {target}: {why}"
+            elif lacking:
+                yield path, number, f"{folder} may not include {target}: it is not in {lacking[0]}"
+            elif folder in REPLICA_CALLERS and header in HIDDEN:
+                yield path, number, f"{folder} may not include {header}: use node_front.h"
 
 
 def object_of(tree: Tree, path: pathlib.Path) -> pathlib.Path:
-    target = next((name.lower() for name in ("NODE_FILES", "SERVER_FILES", "NODE_ONLY")
-                   if is_listed(tree, name, path)), path.parts[1])
+    target = folder_of(path).replace("/", "_")
     return pathlib.Path(tree.build, f"CMakeFiles/tn_{target}.dir/{path}.o")
 
 
 def check_node_headers(tree: Tree) -> Iterator[tuple[pathlib.Path, int, str]]:
     """The linker checks the calls of libtenure-node, but a compiler finds any installed header."""
+    folders = folders_of(tree, "libtenure-node")
     pending = [(path, path) for path in tree.below("src", suffixes=(".c",))
-               if (is_listed(tree, "NODE_FOLDERS", path) or is_listed(tree, "NODE_FILES", path))
-               and not is_listed(tree, "SERVER_FILES", path)]
+               if folder_of(path) in folders]
     unseen = set(tree.below("src"))
     while pending:
         source, path = pending.pop()
@@ -260,20 +291,20 @@ def check_node_headers(tree: Tree) -> Iterator[tuple[pathlib.Path, int, str]]:
 def check_call_direction(tree):
     """A public header declares functions of all levels, so only the objects show such a call."""
     objects = {path: object_of(tree, path)
-               for path in tree.below("src", suffixes=(".c",)) if path.parts[1] in LEVELS}
+               for path in tree.below("src", suffixes=(".c",)) if folder_of(path) in PLACES}
     paths = {str(built): path for path, built in objects.items() if built.exists()}
     _, said = output_of("nm", "--extern-only", "--print-file-name", "--format=posix", *paths)
     symbols = re.findall(r"^(.+\.o): (\S+) (\w)", said, re.MULTILINE)
-    homes = {name: paths[built].parts[1] for built, name, kind in symbols if kind not in "Uw"}
+    homes = {name: folder_of(paths[built]) for built, name, kind in symbols if kind not in "Uw"}
     for built, name, _ in symbols:
-        folder = paths[built].parts[1]
-        if name not in CALLS_UP and LEVELS[homes.get(name, folder)] > LEVELS[folder]:
-            yield paths[built], 1, f"{folder} calls {name} of {homes[name]}: calls only point down"
+        folder = folder_of(paths[built])
+        if name not in CALLS_UP and (why := objection(folder, homes.get(name, folder))):
+            yield paths[built], 1, f"{folder} calls {name} of {homes[name]}: {why}"
 
 
 def check_replica_fields(tree):
     for path in tree.below("src"):
-        if path.parts[1] in REPLICA_CALLERS:
+        if folder_of(path) in REPLICA_CALLERS:
             text = "\n".join(line for _, line in tree.bare_lines(path))
             names = re.findall(r"struct tn__replica(?:_group)? \*(?:const )?(\w+)", text)
             pointers = [r"tn__(?:node_replica_of|replica_here)\((?:[^()]|\([^()]*\))*\)", *names]
@@ -284,11 +315,11 @@ def check_replica_fields(tree):
 
 def check_outside_headers(tree):
     for path in tree.below("src"):
-        allowed = OUTSIDE.get(path.parts[1], set())
+        allowed = OUTSIDE.get(folder_of(path), OUTSIDE.get(path.parts[1], set()))
         for number, quote, header in includes(tree, path):
             if quote == "<" and not header.startswith("tenure/"):
                 if not allowed_outside(allowed, header):
-                    yield path, number, f"{path.parts[1]} may not use <{header}>"
+                    yield path, number, f"{folder_of(path)} may not use <{header}>"
     for path in tree.below("include"):
         for number, quote, header in includes(tree, path):
             if quote != "<":
@@ -378,7 +409,7 @@ def check_banned_calls(tree):
         yield from calls(tree, path, BANNED_CALLS)
         if path.parts[0] == "src":
             yield from calls(tree, path, BANNED_IN_SOURCES)
-            if path.parts[1] in PURE:
+            if folder_of(path) in PURE:
                 yield from calls(tree, path, BANNED_IN_PURE)
 
 
@@ -392,7 +423,7 @@ def check_purity(tree):
     """The pure folders, linked together: what they need from outside and what they may write."""
     objects = {}
     for path in tree.below(*["src"], suffixes=(".c",)):
-        if path.parts[1] in PURE:
+        if folder_of(path) in PURE:
             built = object_of(tree, path)
             if built.exists():
                 objects[path] = built
@@ -439,11 +470,11 @@ def mentions(tree, paths, rule):
 
 
 def check_rule_mention(tree):
-    core = [p for p in tree.below("src") if p.parts[1] in ("lease", "replica")]
+    core = [p for p in tree.below("src") if folder_of(p) in ("paxos/lease", "node/replica")]
     tests = [p for p in tree.files if p.parts[0] == "tests" and p.parts[1] != "house"]
     for rule in LEASE_RULES:
         if not mentions(tree, core, rule):
-            yield pathlib.Path("src/lease"), 1, f"rule {rule} is not named where it is kept"
+            yield pathlib.Path("src/paxos/lease"), 1, f"rule {rule} is not named where it is kept"
         if not mentions(tree, tests, rule):
             yield pathlib.Path("tests"), 1, f"rule {rule} is named by no test"
 
@@ -552,7 +583,7 @@ def check_core_names(tree):
     """tools/amalgamate.py joins the pure folders to one source, where a name has one meaning."""
     homes = {}
     for path in tree.below("src"):
-        if path.parts[1] in PURE:
+        if folder_of(path) in PURE:
             for number, name in names_of("\n".join(line for _, line in tree.bare_lines(path))):
                 home = homes.setdefault(name, path)
                 if home != path:

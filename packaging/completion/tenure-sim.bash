@@ -1,4 +1,4 @@
-# bash completion for tenure-sim. tests/cluster/manual.test.py compares it with --help.
+# bash completion for tenure-sim. tests/cluster/tool/manual.test.py compares it with --help.
 
 _tenure_sim() {
     local word=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]} options

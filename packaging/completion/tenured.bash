@@ -1,4 +1,4 @@
-# bash completion for tenured. tests/cluster/manual.test.py compares it with --help.
+# bash completion for tenured. tests/cluster/tool/manual.test.py compares it with --help.
 
 _tenured() {
     local word=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]}

@@ -1,10 +1,11 @@
-# Coverage marks (src/base/mark.h). The sources that have marks are compiled a second time, for
-# tenure-sim and for the tests in tests/sim. The linker prefers these objects to the archive.
+# Coverage marks (src/common/node_base/mark.h). The sources that have marks are compiled a second
+# time, for tenure-sim and for the tests in tests/sim. The linker prefers these objects to the
+# archive.
 # The sources are found when CMake runs, so run it again after a file has got its first mark.
 file(GLOB_RECURSE tn_candidates ${PROJECT_SOURCE_DIR}/src/*.c)
 set(tn_marked_sources)
 foreach(source IN LISTS tn_candidates)
-    file(STRINGS ${source} tn_has_marks REGEX "^#include \"base/mark.h\"" LIMIT_COUNT 1)
+    file(STRINGS ${source} tn_has_marks REGEX "^#include \"common/node_base/mark.h\"" LIMIT_COUNT 1)
     if(tn_has_marks)
         list(APPEND tn_marked_sources ${source})
     endif()

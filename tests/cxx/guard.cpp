@@ -1,4 +1,4 @@
-/* client.hpp at the cluster of TENURE_ENDPOINTS: see tests/cluster/client_guide.test.py. */
+/* client.hpp at the cluster of TENURE_ENDPOINTS: see tests/cluster/client/client_guide.test.py. */
 #include <tenure/client.hpp>
 
 #undef NDEBUG

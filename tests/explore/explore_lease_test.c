@@ -10,9 +10,9 @@
 
 #include <cmocka.h>
 
-#include "check/explore_lease.h"
-#include "check/explore_lease_step.h"
-#include "check/explore_mutants.h"
+#include "sim/check/explore_lease.h"
+#include "sim/check/explore_lease_step.h"
+#include "sim/check/explore_mutants.h"
 
 #define GIB (1ULL << 30)
 

@@ -9,9 +9,9 @@
 
 #include <cmocka.h>
 
-#include "check/explore_log.h"
-#include "check/explore_log_state.h"
-#include "check/log_rows.h"
+#include "sim/check/explore_log.h"
+#include "sim/check/explore_log_state.h"
+#include "sim/check/log_rows.h"
 
 #define GIB (1ULL << 30)
 

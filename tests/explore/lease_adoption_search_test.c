@@ -32,10 +32,10 @@
 
 #include <cmocka.h>
 
-#include "base/numbers.h"
-#include "check/explore.h"
-#include "lease/lease_adoption.h"
-#include "lease/quorum.h"
+#include "common/base/numbers.h"
+#include "sim/check/explore.h"
+#include "paxos/lease/lease_adoption.h"
+#include "paxos/lease/quorum.h"
 
 enum { MEMBERS = 3, ACCEPTORS = 4, BALLOTS = 7, NOW = 1 };
 enum { JOB = 1, NEXT_CLIENT, CLIENTS = NEXT_CLIENT + MEMBERS }; /* a client's number is its tag */

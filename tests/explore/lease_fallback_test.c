@@ -1,5 +1,5 @@
 /* Exhaustive search of one stretched attempt that may fall back to the usual time (Q7 in
- * lease/lease_times.h), with the real proposer and one real acceptor.
+ * paxos/lease/lease_times.h), with the real proposer and one real acceptor.
  *
  * Any two majorities share an acceptor. So it suffices that the acceptor keeps the lease for as
  * long as the owner relies on it. lease_times_test.c shows that for restarts.
@@ -14,10 +14,10 @@
 
 #include <stdlib.h>
 
-#include "base/assert.h"
-#include "base/numbers.h"
-#include "lease/lease_acceptor.h"
-#include "lease/lease_proposer.h"
+#include "common/base/assert.h"
+#include "common/base/numbers.h"
+#include "paxos/lease/lease_acceptor.h"
+#include "paxos/lease/lease_proposer.h"
 
 #define USUAL 2U
 #define STRETCHED 8U

@@ -10,8 +10,8 @@
 
 #include <cmocka.h>
 
-#include "check/explore_lease.h"
-#include "check/explore_lease_state.h"
+#include "sim/check/explore_lease.h"
+#include "sim/check/explore_lease_state.h"
 #include "model/lease_refine.h"
 
 #define GIB (1ULL << 30)

@@ -13,7 +13,7 @@
 
 #include <cmocka.h>
 
-#include "base/numbers.h"
+#include "common/base/numbers.h"
 #include "support/lease_world.h"
 
 #define LEASE_NS TN_SECOND

@@ -1,5 +1,5 @@
 /* Exhaustive search of one acceptor whose proposers use different lease times
- * (lease/lease_times.h).
+ * (paxos/lease/lease_times.h).
  *
  * Any two majorities share an acceptor. So leases exclude each other if each acceptor keeps:
  *   inv.Q1  it refuses other owners for as long as an owner relies on its vote, also after restarts
@@ -17,8 +17,8 @@
 
 #include <stdlib.h>
 
-#include "lease/lease_acceptor.h"
-#include "lease/restart_wait.h"
+#include "paxos/lease/lease_acceptor.h"
+#include "paxos/lease/restart_wait.h"
 
 #define TICKS_MAX 3U
 #define NOW 100U

@@ -36,11 +36,11 @@
 
 #include <cmocka.h>
 
-#include "base/numbers.h"
-#include "lease/lease_intervals.h"
-#include "lease/lease_machine.h"
-#include "lease/lease_turns.h"
-#include "lease/quorum.h"
+#include "common/base/numbers.h"
+#include "paxos/lease/lease_intervals.h"
+#include "paxos/lease/lease_machine.h"
+#include "paxos/lease/lease_turns.h"
+#include "paxos/lease/quorum.h"
 #include "support/search.h"
 
 #define MEMBERS_MAX 4U

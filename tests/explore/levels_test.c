@@ -14,9 +14,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/random.h"
-#include "replica/peers/levels.h"
+#include "common/base/assert.h"
+#include "common/base/random.h"
+#include "node/replica/peers/levels.h"
 
 enum { MEMBERS = 3, OLD = 1, NEW = 2, SEEN_BITS = 22 };
 

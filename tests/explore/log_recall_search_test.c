@@ -18,7 +18,7 @@
 
 #include <cmocka.h>
 
-#include "log/log_machine.h"
+#include "paxos/log/log_machine.h"
 #include "support/search.h"
 
 enum { LEADER, FOLLOWER };

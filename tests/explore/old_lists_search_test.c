@@ -23,9 +23,9 @@
 
 #include <tenure/error.h>
 
-#include "base/crc32c.h"
-#include "check/explore.h"
-#include "replica/members/planner_dry_run.h"
+#include "common/node_base/crc32c.h"
+#include "sim/check/explore.h"
+#include "node/replica/members/planner_dry_run.h"
 
 #define MACHINES_MAX 7U
 

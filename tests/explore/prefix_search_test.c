@@ -19,7 +19,7 @@
 
 #include <cmocka.h>
 
-#include "replica/durable/prefix.h"
+#include "node/replica/durable/prefix.h"
 
 enum {
     ACCEPTORS = 3,

@@ -12,9 +12,9 @@
 #include <cmocka.h>
 #include <stdio.h>
 
-#include "base/roster.h"
-#include "lease/quorum.h"
-#include "service/etcd_witness.h"
+#include "common/node_base/roster.h"
+#include "paxos/lease/quorum.h"
+#include "node/etcd/etcd_witness.h"
 #include "support/heap_memory.h"
 #include "support/search.h"
 

@@ -3,8 +3,8 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "wire/codec.h"
+#include "common/base/assert.h"
+#include "paxos/wire/codec.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

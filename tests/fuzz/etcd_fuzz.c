@@ -7,12 +7,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/v3/etcd_json.h"
-#include "api/v3/etcd_json_load.h"
-#include "base/assert.h"
-#include "etcd/messages.h"
-#include "etcd/protobuf.h"
-#include "os/memory.h"
+#include "server/api/v3/etcd_json.h"
+#include "server/api/v3/etcd_json_load.h"
+#include "common/base/assert.h"
+#include "server/etcd/messages.h"
+#include "server/etcd/protobuf.h"
+#include "common/node_os/memory.h"
 
 #define ARENA_BYTES_MAX ((size_t)1 << 22)
 #define MESSAGE_BYTES_MAX 512

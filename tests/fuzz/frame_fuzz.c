@@ -6,21 +6,21 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/bytes.h"
-#include "base/crc32c.h"
-#include "locks/lease_forward_note.h"
-#include "replica/peers/group_report.h"
-#include "replica/peers/health.h"
-#include "wire/frame.h"
-#include "start/takeover.h"
-#include "service/etcd_note.h"
-#include "wire/codec.h"
-#include "wire/handshake.h"
-#include "wire/level_codec.h"
-#include "wire/lock_codec.h"
-#include "wire/log_codec.h"
-#include "wire/proof.h"
+#include "common/base/assert.h"
+#include "common/base/bytes.h"
+#include "common/node_base/crc32c.h"
+#include "node/locks/lease_forward_note.h"
+#include "node/replica/peers/group_report.h"
+#include "node/replica/peers/health.h"
+#include "paxos/wire/frame.h"
+#include "server/takeover/takeover.h"
+#include "node/etcd/etcd_note.h"
+#include "paxos/wire/codec.h"
+#include "paxos/wire/handshake.h"
+#include "paxos/wire/level_codec.h"
+#include "paxos/wire/lock_codec.h"
+#include "paxos/wire/log_codec.h"
+#include "paxos/wire/proof.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,8 +5,8 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "replica/peers/greeting.h"
+#include "common/base/assert.h"
+#include "node/replica/peers/greeting.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

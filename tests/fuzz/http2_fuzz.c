@@ -18,9 +18,9 @@
 
 #include <tenure/node.h>
 
-#include "base/assert.h"
-#include "http/grpc.h"
-#include "node/node_internal.h"
+#include "common/base/assert.h"
+#include "server/http/grpc.h"
+#include "node/runtime/node_internal.h"
 #include "support/temporary.h"
 
 #define SENT_BYTES_MAX 200000U

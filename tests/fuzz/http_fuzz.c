@@ -8,9 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "http/query.h"
-#include "http/request.h"
+#include "common/base/assert.h"
+#include "server/http/query.h"
+#include "server/http/request.h"
 
 static char bodies[2][TN__HTTP_BODY_BYTES_MAX];
 

@@ -4,8 +4,8 @@
 
 #include <tenure/limits.h>
 
-#include "api/v3/etcd_json_load.h"
-#include "base/assert.h"
+#include "server/api/v3/etcd_json_load.h"
+#include "common/base/assert.h"
 
 /* As json_equal(), but `own` may have a number as [null,"N"] (etcd_json_numbers.h). */
 static bool is_equal(json_t *own, json_t *other)

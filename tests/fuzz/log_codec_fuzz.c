@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "wire/log_codec.h"
+#include "common/base/assert.h"
+#include "paxos/wire/log_codec.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
 /* Fuzzes the reader of etcd's WAL and .snap files. A fuzzer cannot guess checksums, so the input is
  * a list of steps that write the files: u8 kind, u16 length, bytes. The reader must terminate, and
  * give a reason for each refusal. Any log that it accepts must satisfy raft_log.h. */
-#include "base/numbers.h"
+#include "common/base/numbers.h"
 #include "support/raft_files.h"
 
 #define ABOVE 2

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/random.h"
+#include "common/base/assert.h"
+#include "common/base/random.h"
 
 #define INPUT_BYTES_MAX 70000
 #define FILES_MAX 64

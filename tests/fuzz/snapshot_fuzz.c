@@ -8,9 +8,9 @@
 
 #include <tenure/error.h>
 
-#include "base/assert.h"
-#include "base/bytes.h"
-#include "kv/kv_snapshot.h"
+#include "common/base/assert.h"
+#include "common/base/bytes.h"
+#include "server/kv/kv_snapshot.h"
 #include "support/heap_memory.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -7,13 +7,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/bytes.h"
-#include "base/crc32c.h"
-#include "os/memory.h"
+#include "common/base/assert.h"
+#include "common/base/bytes.h"
+#include "common/node_base/crc32c.h"
+#include "common/node_os/memory.h"
 #include "sim/world/sim_disk.h"
-#include "store/wal.h"
-#include "store/wal_codec.h"
+#include "paxos/disk/wal.h"
+#include "paxos/disk/wal_codec.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -32,7 +32,7 @@ import subprocess
 import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "cluster/support"))
 import cluster  # noqa: E402
 
 INSIDE = "TN_BOX_FOLDER"

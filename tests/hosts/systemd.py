@@ -21,7 +21,7 @@ import sys
 import uuid
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path += [str(HERE.parent / "cluster"), str(HERE.parent / "releases")]
+sys.path += [str(HERE.parent / "cluster/support"), str(HERE.parent / "releases")]
 import box  # noqa: E402
 import cluster  # noqa: E402
 import hosts  # noqa: E402

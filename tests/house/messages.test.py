@@ -11,7 +11,7 @@ import sys
 import tap
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
-NOT_IN_THE_IMAGE = ("sim", "check", "harness", "cmd/sim")
+NOT_IN_THE_IMAGE = ("sim", "cmd/sim")
 # It prepares a machine with systemd, and fails in the image.
 OF_SYSTEMD = "cmd/tenure/access/tool_setup"
 # The names that are also words of English count only before an option or a path.

@@ -10,7 +10,8 @@ import tap
 SOURCE = pathlib.Path(os.environ.get("TN_SOURCE_DIR", pathlib.Path(__file__).resolve().parents[2]))
 suite = tap.Suite()
 
-defined = re.findall(r'X\([A-Z_]+, "(\w+)",', (SOURCE / "src/base/obstacle.h").read_text())
+defined = re.findall(r'X\([A-Z_]+, "(\w+)",',
+                     (SOURCE / "src/common/node_base/obstacle.h").read_text())
 page = (SOURCE / "docs/reference/troubleshooting.md").read_text()
 section = page.partition("\n## Obstacles\n")[2].partition("\n## ")[0]
 rows = [[cell.strip() for cell in line.strip("|").split("|")]

@@ -12,8 +12,9 @@ padded() { # padded FILE: the compiler's complaints
         sed 's/^/# /'
 }
 for header in include/tenure/types.h include/tenure/event.h include/tenure/lease.h \
-    src/lease/ceiling.h src/lease/lease_acceptor.h src/lease/lease_proposer.h \
-    src/lease/lease_learner.h src/lease/lease_table.h src/lease/lease_machine.h; do
+    src/paxos/lease/ceiling.h src/paxos/lease/lease_acceptor.h src/paxos/lease/lease_proposer.h \
+    src/paxos/lease/lease_learner.h src/paxos/lease/lease_table.h \
+    src/paxos/lease/lease_machine.h; do
     out=$(padded "$header")
     [ -n "$out" ] && echo "$out"
     [ -z "$out" ]

@@ -5,14 +5,14 @@ import subprocess
 import sys
 
 TESTS = pathlib.Path(__file__).resolve().parents[1]
-sys.path[:0] = [str(TESTS / "cluster"), str(TESTS / "house")]
+sys.path[:0] = [str(TESTS / "cluster/support"), str(TESTS / "house")]
 
 import cluster  # noqa: E402
 import tap  # noqa: E402
 
 OTHER = f"""
 import os, sys
-sys.path.insert(0, {str(TESTS / "cluster")!r})
+sys.path.insert(0, {str(TESTS / "cluster/support")!r})
 import cluster
 os.getpid = lambda: os.getppid() + 700
 print(*cluster.free_ports(8))

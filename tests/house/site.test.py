@@ -21,7 +21,7 @@ import threading
 import tap
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(SOURCE / "tests/cluster"), str(SOURCE / "tools/site")]
+sys.path[:0] = [str(SOURCE / "tests/cluster/support"), str(SOURCE / "tools/site")]
 import browser  # noqa: E402
 import cluster  # noqa: E402
 import links  # noqa: E402

@@ -9,7 +9,7 @@ import re
 import sys
 
 sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / folder)
-                for folder in ("house", "cluster")]
+                for folder in ("house", "cluster/support")]
 import cluster  # noqa: E402
 import tap  # noqa: E402
 

@@ -28,8 +28,8 @@ IDS = {name: number for number, name in re.findall(r"X\((\d+), (tn_\w+)\)", HEAD
 VERSION = re.search(r'TN_VERSION_TEXT "(.*)"', HEADERS)[1]
 OF_CALLBACKS = {"tn_execution", "tn_proposal_result", "tn_read_result", "tn_leader_change",
                 "tn_preparation"}
-CONVERTING = ["base/sizes.c", "base/text.c", "lease/lease_sized.c", "log/log_sized.c",
-              "entry/entry_sized.c", "entry/first_symbols.c"]
+CONVERTING = ["common/node_base/sizes.c", "common/base/text.c", "paxos/lease/lease_sized.c",
+              "paxos/log/log_sized.c", "node/entry/entry_sized.c", "node/entry/first_symbols.c"]
 CXX_PROGRAM = """#include <cstdio>
 #include <tenure/tenure.h>
 int main() {

@@ -13,7 +13,7 @@ import sys
 import tempfile
 
 TESTS = pathlib.Path(__file__).resolve().parents[1]
-sys.path[:0] = [str(TESTS / "house"), str(TESTS / "cluster")]
+sys.path[:0] = [str(TESTS / "house"), str(TESTS / "cluster/support")]
 import cluster  # noqa: E402
 import tap  # noqa: E402
 from repository import publish, run  # noqa: E402

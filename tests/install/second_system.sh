@@ -20,8 +20,8 @@ else
     shift
 fi
 home=$work/home
-AFFECTED='node/etcd_floods node/etcd_grpc node/group_test unit/file_ring cluster/http2.
-    cluster/durable.'
+AFFECTED='node/etcd_floods node/etcd_grpc node/group_test /file_ring cluster/etcd/http2.
+    cluster/locks/durable.'
 
 from_conda_forge() { # from_conda_forge PREFIX PACKAGE...
     [ -d "$work/$1" ] ||

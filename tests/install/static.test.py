@@ -14,7 +14,7 @@ import tempfile
 import threading
 
 TESTS = pathlib.Path(__file__).resolve().parents[1]
-sys.path[:0] = [str(TESTS / "house"), str(TESTS / "cluster")]
+sys.path[:0] = [str(TESTS / "house"), str(TESTS / "cluster/support")]
 import cluster  # noqa: E402
 import tap  # noqa: E402
 

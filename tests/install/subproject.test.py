@@ -56,7 +56,7 @@ def try_way(way, build, option, alone):
     commands = run("ninja", "-C", build, "-t", "commands", "all").stdout
     folders = set(re.findall(r" -c \S+/src/(\w+)/[\w/]+\.c$", commands, re.M))
     suite.check(f"{way}_builds_only_the_library",
-                "node" in folders and not folders & {"cmd", "sim", "check"}, folders)
+                "node" in folders and not folders & {"cmd", "sim"}, folders)
     done = run("cmake", "--install", build, "--prefix", build / "prefix")
     suite.check(f"{way}_installs_nothing",
                 done.returncode == 0 and not (build / "prefix").exists(), done.stdout)

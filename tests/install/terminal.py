@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 sys.path += [str(pathlib.Path(__file__).resolve().parents[1] / name)
-             for name in ("cluster", "house")]
+             for name in ("cluster/support", "house")]
 import cluster  # noqa: E402
 import tap  # noqa: E402
 

@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / folder)
-                for folder in ("house", "cluster")]
+                for folder in ("house", "cluster/support")]
 import cluster  # noqa: E402
 import tap  # noqa: E402
 

@@ -8,9 +8,9 @@
 #ifndef TN_TESTS_HOLDINGS_INTERNAL_H
 #define TN_TESTS_HOLDINGS_INTERNAL_H
 
-#include "lease/quorum.h"
+#include "paxos/lease/quorum.h"
 #include "model/holdings_model.h"
-#include "replica/members/planner_dry_run.h"
+#include "node/replica/members/planner_dry_run.h"
 
 #define BIT(member) (1U << (member))
 #define PLACES HOLDINGS_PLACES

@@ -3,7 +3,7 @@
 
 #include <tenure/error.h>
 
-#include "log/log_witness.h"
+#include "paxos/log/log_witness.h"
 #include "model/holdings_internal.h"
 
 /* The argument has the group in its tens, and the member in its ones. NULL: there is none. */

@@ -2,8 +2,8 @@
  * only votes (a witness), or takes no part.
  *
  * The real code makes a member's view of its logs and of the others' reports
- * (replica/members/seen.h). It also decides the next step of a membership change (planner.h), and
- * how much of the log a witness may drop (X3, log/log_witness.h).
+ * (node/replica/members/seen.h). It also decides the next step of a membership change (planner.h),
+ * and how much of the log a witness may drop (X3, paxos/log/log_witness.h).
  *
  * The logs are modelled. The log of the cluster's membership commits at once while a majority of
  * the voters is up. Each slot of a group's log holds the configuration that is in effect after that

@@ -1,11 +1,11 @@
 /* What a node of the model gets from its logs and from the other members: see holdings_internal.h.
- * The real code (replica/members/seen.h) makes the planner's view of that. */
+ * The real code (node/replica/members/seen.h) makes the planner's view of that. */
 #include <string.h>
 
-#include "base/conditions.h"
-#include "base/feature_level.h"
+#include "common/base/conditions.h"
+#include "common/node_base/feature_level.h"
 #include "model/holdings_internal.h"
-#include "replica/members/seen.h"
+#include "node/replica/members/seen.h"
 
 #define CLUSTER_LOG HOLDINGS_GROUPS /* its key */
 

@@ -4,7 +4,7 @@
 #include <tenure/error.h>
 
 #include "model/holdings_internal.h"
-#include "replica/members/obstacle_text.h"
+#include "node/replica/members/obstacle_text.h"
 
 enum role { FULL, WITNESS, FOLLOWER, CALLED_VOTER, CALLED_LEARNER };
 

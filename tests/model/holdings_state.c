@@ -1,7 +1,7 @@
 /* Queries of the model's state: see holdings_internal.h. */
 #include <string.h>
 
-#include "base/crc32c.h"
+#include "common/node_base/crc32c.h"
 #include "model/holdings_internal.h"
 
 const struct tn__roster *holdings_roster(const struct holdings *state)

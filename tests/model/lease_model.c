@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "base/assert.h"
+#include "common/base/assert.h"
 
 /* What an action needs to know. */
 struct step {

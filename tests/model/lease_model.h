@@ -4,7 +4,7 @@
  * It reproduces that specification's state graph to the last state, history variables included, so
  * that the exploration engine can be held against numbers that another checker counted; and it is
  * the model which the real rule objects refine. Rules carry the names of the specification of
- * leases (P1 to P6, A1 to A4). The rows and their parameters come from check/lease_rows.h.
+ * leases (P1 to P6, A1 to A4). The rows and their parameters come from sim/check/lease_rows.h.
  *
  * Time is a number of ticks, one clock for all. The network is a set of messages, each of which may
  * be delivered at any time or never. Ballots are numbers that anyone may use once. */
@@ -14,8 +14,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "check/explore.h"
-#include "check/lease_rows.h"
+#include "sim/check/explore.h"
+#include "sim/check/lease_rows.h"
 
 #define TN_LEASE_MODEL_PROPOSERS_MAX 2
 #define TN_LEASE_MODEL_ACCEPTORS_MAX 3

@@ -20,7 +20,7 @@
 
 #include <string.h>
 
-#include "base/assert.h"
+#include "common/base/assert.h"
 
 static bool is_in(uint8_t set, uint32_t index)
 {

@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "check/explore.h"
+#include "sim/check/explore.h"
 
 #define TN_REFINE_ACCEPTORS 3
 #define TN_REFINE_PROPOSERS 2

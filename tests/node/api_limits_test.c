@@ -23,7 +23,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#include "api/port/api.h"
+#include "server/api/port/api.h"
 #include "support/client_port.h"
 #include "support/slow_build.h"
 #include "support/socket_io.h"

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "os/clock.h"
+#include "common/os/clock.h"
 #include "support/client_port.h"
 
 static struct http_answer call_from(const char *source, const char *target, const char *body)

@@ -24,8 +24,8 @@
 
 #include <tenure/error.h>
 
-#include "api/port/api.h"
-#include "node/node_internal.h"
+#include "server/api/port/api.h"
+#include "node/runtime/node_internal.h"
 #include "support/node_cluster.h"
 #include "support/temporary.h"
 
@@ -33,7 +33,7 @@ static struct cluster cluster;
 static char folder[128];
 static char paths[4][160]; /* ca.pem, node.pem, node.key, permissions.json */
 
-/* A prefix that is longer than the head of a long name (locks/lock_name.h). */
+/* A prefix that is longer than the head of a long name (server/locks/lock_name.h). */
 #define JOBS                                                                                       \
     "tenants/6f1c2a34-9b1d-4e0a-8c55-0d7e3f6a1b22/jobs/0b5e7c1d-2f3a-4c6b-8d9e-a1b2c3d4e5f6/"
 

@@ -1,5 +1,5 @@
-/* Brings real members into each state, and checks their health probes. unit/probes_test.c tests the
- * decision table itself. */
+/* Brings real members into each state, and checks their health probes.
+ * unit/server/etcd/probes_test.c tests the decision table itself. */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -18,12 +18,12 @@
 
 #include <tenure/group.h>
 
-#include "api/monitor/api_probes.h"
-#include "api/v3/etcd_form.h"
-#include "node/disk/node_store_fault.h"
-#include "node/group/node_groups.h"
-#include "node/node_internal.h"
-#include "os/clock.h"
+#include "server/api/monitor/api_probes.h"
+#include "server/api/v3/etcd_form.h"
+#include "node/runtime/disk/node_store_fault.h"
+#include "node/runtime/group/node_groups.h"
+#include "node/runtime/node_internal.h"
+#include "common/os/clock.h"
 #include "support/client_port.h"
 #include "support/grpc_client.h"
 

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "os/clock.h"
+#include "common/os/clock.h"
 #include "support/client_port.h"
 
 /* ---- Holding ----------------------------------------------------------------------------- */

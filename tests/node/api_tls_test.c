@@ -22,7 +22,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "node/node_internal.h"
+#include "node/runtime/node_internal.h"
 #include "support/node_cluster.h"
 #include "support/socket_io.h"
 #include "support/temporary.h"

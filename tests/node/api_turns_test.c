@@ -17,8 +17,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "api/port/api.h"
-#include "base/random.h"
+#include "server/api/port/api.h"
+#include "common/base/random.h"
 #include "support/client_port.h"
 
 /* ---- Tools ------------------------------------------------------------------------------- */

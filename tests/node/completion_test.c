@@ -10,8 +10,8 @@
 #include <signal.h>
 #include <sys/mman.h>
 
-#include "node/node_internal.h"
-#include "os/completion.h"
+#include "node/runtime/node_internal.h"
+#include "common/node_os/completion.h"
 #include "support/await.h"
 #include "support/node_cluster.h"
 

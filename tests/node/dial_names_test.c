@@ -17,7 +17,7 @@
 
 #include <uv.h>
 
-#include "net/peers.h"
+#include "node/net/peers.h"
 #include "support/node_cluster.h"
 
 #define HANGS "hangs.example"

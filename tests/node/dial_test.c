@@ -16,9 +16,9 @@
 
 #include <tenure/error.h>
 
-#include "net/listener.h"
-#include "net/ports.h"
-#include "net/stream.h"
+#include "node/net/listener.h"
+#include "node/net/ports.h"
+#include "node/net/stream.h"
 #include "support/free_port.h"
 #include "support/node_cluster.h"
 #include "support/temporary.h"

@@ -10,8 +10,8 @@
 #include <sys/socket.h>
 #include <cmocka.h>
 
-#include "api/port/api.h"
-#include "etcd/messages.h"
+#include "server/api/port/api.h"
+#include "server/etcd/messages.h"
 #include "support/client_port.h"
 #include "support/grpc_client.h"
 

@@ -12,8 +12,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "etcd/messages.h"
-#include "node/node_internal.h"
+#include "server/etcd/messages.h"
+#include "node/runtime/node_internal.h"
 #include "support/client_port.h"
 #include "support/grpc_client.h"
 

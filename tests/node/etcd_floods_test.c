@@ -13,11 +13,11 @@
 #include <string.h>
 #include <zlib.h>
 
-#include "api/port/api.h"
-#include "api/v3/etcd_grpc.h"
-#include "http/grpc.h"
-#include "node/node_internal.h"
-#include "os/clock.h"
+#include "server/api/port/api.h"
+#include "server/api/v3/etcd_grpc.h"
+#include "server/http/grpc.h"
+#include "node/runtime/node_internal.h"
+#include "common/os/clock.h"
 #include "support/client_port.h"
 #include "support/grpc_client.h"
 #include "support/http2_frames.h"

@@ -1,5 +1,5 @@
-/* etcd's API over gRPC: what etcd's own tool does not show (cluster/etcdctl.test.py). These are
- * long answers, calls that end early, and faults in what a client sends. */
+/* etcd's API over gRPC: what etcd's own tool does not show (cluster/etcd/etcdctl.test.py). These
+ * are long answers, calls that end early, and faults in what a client sends. */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -11,11 +11,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/port/api.h"
-#include "api/v3/etcd_grpc.h"
-#include "etcd/protobuf.h"
-#include "node/node_internal.h"
-#include "os/clock.h"
+#include "server/api/port/api.h"
+#include "server/api/v3/etcd_grpc.h"
+#include "server/etcd/protobuf.h"
+#include "node/runtime/node_internal.h"
+#include "common/os/clock.h"
 #include "support/client_port.h"
 #include "support/grpc_client.h"
 #include "support/http2_frames.h"

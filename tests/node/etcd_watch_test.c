@@ -10,9 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/port/api.h"
-#include "api/v3/etcd_host.h"
-#include "node/node_internal.h"
+#include "server/api/port/api.h"
+#include "server/api/v3/etcd_host.h"
+#include "node/runtime/node_internal.h"
 #include "support/client_port.h"
 
 /* Keys and values are letters in base64: YQ== is a, Yg== is b. */

@@ -11,8 +11,8 @@
 
 #include <cmocka.h>
 
-#include "base/random.h"
-#include "node/node_internal.h"
+#include "common/base/random.h"
+#include "node/runtime/node_internal.h"
 #include "support/group_cluster.h"
 #include "support/show.h"
 

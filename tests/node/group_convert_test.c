@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "convert/former_groups.h"
-#include "os/file_posix.h"
+#include "node/convert/former_groups.h"
+#include "common/node_os/file_posix.h"
 #include "support/former_directory.h"
 #include "support/group_cluster.h"
 

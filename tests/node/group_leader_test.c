@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-#include "node/group/node_groups.h"
+#include "node/runtime/group/node_groups.h"
 #include "support/group_cluster.h"
 #include "support/show.h"
 

@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-#include "replica/apply/leadership.h"
+#include "node/replica/apply/leadership.h"
 #include "support/await.h"
 #include "support/group_cluster.h"
 

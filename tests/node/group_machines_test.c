@@ -14,7 +14,7 @@
 #include <tenure/error.h>
 #include <tenure/group.h>
 
-#include "log/log_share.h"
+#include "paxos/log/log_share.h"
 #include "support/node_cluster.h"
 #include "support/show.h"
 

@@ -12,8 +12,8 @@
 
 #include <tenure/changes.h>
 
-#include "node/node_internal.h"
-#include "os/clock.h"
+#include "node/runtime/node_internal.h"
+#include "common/os/clock.h"
 #include "support/group_cluster.h"
 #include "support/show.h"
 #include "support/slow_build.h"

@@ -12,8 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/node_internal.h"
-#include "os/clock.h"
+#include "node/runtime/node_internal.h"
+#include "common/os/clock.h"
 #include "support/group_cluster.h"
 
 static struct group_cluster cluster; /* too large for a stack */

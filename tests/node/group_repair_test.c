@@ -8,9 +8,9 @@
 
 #include <cmocka.h>
 
-#include "node/group/node_groups.h"
-#include "node/disk/node_store_fault.h"
-#include "store/wal_internal.h"
+#include "node/runtime/group/node_groups.h"
+#include "node/runtime/disk/node_store_fault.h"
+#include "paxos/disk/wal_internal.h"
 #include "support/group_cluster.h"
 #include "support/rot.h"
 

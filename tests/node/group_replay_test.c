@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-#include "node/node_internal.h"
+#include "node/runtime/node_internal.h"
 #include "support/group_cluster.h"
 #include "support/http_client.h"
 

@@ -12,8 +12,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "node/node_internal.h"
-#include "node/disk/node_store_fault.h"
+#include "node/runtime/node_internal.h"
+#include "node/runtime/disk/node_store_fault.h"
 #include "support/group_cluster.h"
 #include "support/rot.h"
 

@@ -15,9 +15,9 @@
 #include <tenure/group.h>
 #include <tenure/version.h>
 
-#include "backup/restore.h"
-#include "os/file_posix.h"
-#include "replica/durable/checkpoints.h"
+#include "node/backup/restore.h"
+#include "common/node_os/file_posix.h"
+#include "node/replica/durable/checkpoints.h"
 #include "support/node_cluster.h"
 
 #define AWAIT(condition)                                                                           \

@@ -13,7 +13,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "os/clock.h"
+#include "common/os/clock.h"
 #include "support/group_cluster.h"
 #include "support/show.h"
 #include "support/slow_build.h"

@@ -18,7 +18,7 @@
 
 #include <tenure/group.h>
 
-#include "os/memory.h"
+#include "common/node_os/memory.h"
 #include "support/node_cluster.h"
 
 #define GROUPS 6U

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "node/node_internal.h"
+#include "node/runtime/node_internal.h"
 #include "support/group_cluster.h"
 
 static struct group_cluster cluster;

@@ -15,9 +15,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "node/group/node_groups.h"
-#include "os/clock.h"
-#include "os/file_posix.h"
+#include "node/runtime/group/node_groups.h"
+#include "common/os/clock.h"
+#include "common/node_os/file_posix.h"
 #include "support/await.h"
 #include "support/group_cluster.h"
 #include "support/show.h"

@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "net/listener.h"
+#include "node/net/listener.h"
 
 static bool is_short; /* malloc() fails */
 static uint32_t refusals;

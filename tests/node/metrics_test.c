@@ -12,10 +12,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/monitor/metrics.h"
-#include "api/monitor/metrics_etcd.h"
-#include "api/monitor/metrics_text.h"
-#include "os/process.h"
+#include "server/api/monitor/metrics.h"
+#include "server/api/monitor/metrics_etcd.h"
+#include "server/api/monitor/metrics_text.h"
+#include "common/os/process.h"
 
 static struct tn__latencies latencies;
 static char text[TN_METRICS_BYTES_MAX];

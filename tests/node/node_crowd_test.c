@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "node/node_crowd.h"
+#include "node/runtime/node_crowd.h"
 
 #define WRITE_NS (100 * TN_MICROSECOND)
 

@@ -12,7 +12,7 @@
 #include <tenure/changes.h>
 #include <tenure/group.h>
 
-#include "node/disk/node_found.h"
+#include "node/runtime/disk/node_found.h"
 #include "support/node_cluster.h"
 
 static char why[512];

@@ -12,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "node/group/node_groups.h"
+#include "node/runtime/group/node_groups.h"
 #include "support/group_cluster.h"
 #include "support/rot.h"
 

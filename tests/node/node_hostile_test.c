@@ -20,9 +20,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/bytes.h"
-#include "base/random.h"
-#include "net/peers.h"
+#include "common/base/bytes.h"
+#include "common/base/random.h"
+#include "node/net/peers.h"
 #include "support/hello.h"
 #include "support/node_cluster.h"
 #include "support/socket_io.h"

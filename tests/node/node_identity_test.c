@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/node_internal.h"
+#include "node/runtime/node_internal.h"
 #include "support/node_cluster.h"
 
 static struct tn_node_status status;

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "node/node_internal.h"
+#include "node/runtime/node_internal.h"
 #include "support/node_cluster.h"
 
 #define TENURES 100000U

@@ -12,8 +12,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/bytes.h"
-#include "store/node_record.h"
+#include "common/base/bytes.h"
+#include "paxos/disk/node_record.h"
 #include "support/hello.h"
 #include "support/node_cluster.h"
 #include "support/socket_io.h"

@@ -9,8 +9,8 @@
 
 #include <string.h>
 
-#include "node/node_internal.h"
-#include "os/clock.h"
+#include "node/runtime/node_internal.h"
+#include "common/os/clock.h"
 #include "support/group_cluster.h"
 
 static struct group_cluster groups;

@@ -12,10 +12,10 @@
 
 #include <cmocka.h>
 
-#include "node/group/node_groups.h"
-#include "os/clock.h"
-#include "os/memory.h"
-#include "store/wal_internal.h"
+#include "node/runtime/group/node_groups.h"
+#include "common/os/clock.h"
+#include "common/node_os/memory.h"
+#include "paxos/disk/wal_internal.h"
 #include "support/group_cluster.h"
 #include "support/rot.h"
 

@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "os/clock.h"
+#include "common/os/clock.h"
 #include "support/node_cluster.h"
 #include "support/show.h"
 

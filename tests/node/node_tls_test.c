@@ -13,7 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "net/tls.h"
+#include "common/net/tls.h"
 #include "support/group_cluster.h"
 #include "support/node_cluster.h"
 #include "support/temporary.h"

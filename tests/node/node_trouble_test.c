@@ -15,7 +15,7 @@
 #include <sys/resource.h>
 #include <time.h>
 
-#include "node/node_internal.h"
+#include "node/runtime/node_internal.h"
 #include "support/node_cluster.h"
 
 static void (*plain_log)(enum tn_level level, const char *text, void *data);

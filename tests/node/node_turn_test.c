@@ -1,5 +1,5 @@
-/* The time of an event (T1, src/node/node_turn.c): it is read when the event is handled, also if a
- * callback has kept the loop busy earlier in the same turn. */
+/* The time of an event (T1, src/node/runtime/node_turn.c): it is read when the event is handled,
+ * also if a callback has kept the loop busy earlier in the same turn. */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -12,8 +12,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "node/node_internal.h"
-#include "os/clock.h"
+#include "node/runtime/node_internal.h"
+#include "common/os/clock.h"
 #include "support/node_cluster.h"
 
 static struct cluster cluster;

@@ -11,9 +11,9 @@
 
 #include <cmocka.h>
 
-#include "base/lasting.h"
-#include "net/peers_internal.h"
-#include "replica/peers/greeting.h"
+#include "common/node_base/lasting.h"
+#include "node/net/peers_internal.h"
+#include "node/replica/peers/greeting.h"
 #include "support/hello.h"
 
 /* Rounds of the loop that are waited for anything: each lasts at most a tick. */

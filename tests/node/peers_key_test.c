@@ -1,5 +1,6 @@
 /* The cluster key: members that share it work, all others are kept out and told why, and what was
- * recorded of a greeting is worth nothing (src/net/cluster_key.c, peers_proof.c, wire/proof.c). */
+ * recorded of a greeting is worth nothing (src/common/net/cluster_key.c, peers_proof.c,
+ * paxos/wire/proof.c). */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -18,7 +19,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "net/key_proof.h"
+#include "node/net/key_proof.h"
 #include "support/group_cluster.h"
 #include "support/hello.h"
 #include "support/node_cluster.h"

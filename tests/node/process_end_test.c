@@ -1,5 +1,6 @@
 /* A node is a good guest in its process: it works during exit(), and fork() waits for its use of
- * OpenSSL (net/openssl_guard.h). Each case runs in a child that has not used OpenSSL before. */
+ * OpenSSL (common/net/openssl_guard.h). Each case runs in a child that has not used OpenSSL
+ * before. */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -19,7 +20,7 @@
 
 #include <tenure/node.h>
 
-#include "net/key_proof.h"
+#include "node/net/key_proof.h"
 #include "support/temporary.h"
 
 enum { STATUS_OF_EXIT = 7 };

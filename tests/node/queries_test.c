@@ -13,7 +13,7 @@
 
 #include <tenure/changes.h>
 
-#include "node/node_internal.h"
+#include "node/runtime/node_internal.h"
 #include "support/await.h"
 #include "support/node_cluster.h"
 

@@ -13,7 +13,7 @@
 
 #include <tenure/group.h>
 
-#include "os/clock.h"
+#include "common/os/clock.h"
 #include "support/client_port.h"
 
 enum { A, B, C };

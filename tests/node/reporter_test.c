@@ -19,14 +19,14 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "net/peers_internal.h"
-#include "net/stream_internal.h"
-#include "node/node_internal.h"
+#include "node/net/peers_internal.h"
+#include "node/net/stream_internal.h"
+#include "node/runtime/node_internal.h"
 #include "support/hello.h"
 #include "support/node_cluster.h"
 #include "support/socket_io.h"
 #include "support/temporary.h"
-#include "wire/report.h"
+#include "paxos/wire/report.h"
 
 #define ENDED "the process of member c has ended"
 

@@ -8,9 +8,9 @@
 
 #include <stdlib.h>
 
-#include "base/random.h"
-#include "net/send_queue.h"
-#include "net/stream.h"
+#include "common/base/random.h"
+#include "node/net/send_queue.h"
+#include "node/net/stream.h"
 
 enum { LONG = TN_SEND_QUEUE_LONG_BYTES, SPARE = 8 * LONG, SPANS_MAX = 8 };
 

@@ -15,9 +15,9 @@
 
 #include <tenure/error.h>
 
-#include "net/listener.h"
-#include "net/stream_internal.h"
-#include "os/clock.h"
+#include "node/net/listener.h"
+#include "node/net/stream_internal.h"
+#include "common/os/clock.h"
 
 struct side {
     struct tn__stream *stream;

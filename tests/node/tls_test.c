@@ -15,7 +15,7 @@
 
 #include <tenure/error.h>
 
-#include "net/tls.h"
+#include "common/net/tls.h"
 #include "support/temporary.h"
 
 static char folder[64];

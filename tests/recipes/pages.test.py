@@ -17,11 +17,11 @@ import pages  # noqa: E402
 import tap  # noqa: E402
 
 GUIDES_WITHOUT_RECIPE = {f"guides/{name}.md" for name in (
-    "usage",  # tests/cluster/report.test.py and screen.test.py
-    "data_differs",  # tests/cluster/data_differs.test.py
+    "usage",  # tests/cluster/monitoring/report.test.py and screen.test.py
+    "data_differs",  # tests/cluster/faults/data_differs.test.py
     "export",  # tests/install/tutorial.test.py
-    "coordination",  # tests/cluster/coordination.test.py
-    "c_client",  # tests/cluster/client_guide.test.py
+    "coordination",  # tests/cluster/client/coordination.test.py
+    "c_client",  # tests/cluster/client/client_guide.test.py
     "javascript",  # Debian does not have the package etcd3
     "patroni",  # make patroni
     "kubernetes",  # make kubernetes
@@ -29,7 +29,7 @@ GUIDES_WITHOUT_RECIPE = {f"guides/{name}.md" for name in (
     "state_in_files", "sqlite", "group_backup", "shards",  # the library's tests
 )}
 BLOCKS_WITHOUT_RECIPE = {
-    "concepts/lease_times.md": ["tenured --table"],  # tests/cluster/lock.test.py
+    "concepts/lease_times.md": ["tenured --table"],  # tests/cluster/locks/lock.test.py
     "guides/audit_log.md": ["[Service]"],  # a setting of the journal, and none of tenure
     "guides/python.md": ["except tenure.LockTaken"],  # python_guide.test.py
     "guides/state_machine.md": ["int main(", "for i in a b c"],  # tests/install
@@ -42,38 +42,38 @@ TITLES_WITHOUT_RECIPE = {
         "Reporting a vulnerability",
     ],
     "concepts/lease_times.md": [
-        "The order matters",  # tests/cluster/lock.test.py
+        "The order matters",  # tests/cluster/locks/lock.test.py
         "Members that answer late",  # tests/sim/stretched_lease_test.c
-        "Distant members",  # tests/cluster/short_lease.test.py
+        "Distant members",  # tests/cluster/faults/short_lease.test.py
     ],
     "concepts/witness.md": [
         "What you give up", "Limits",  # no procedure
-        "Clients and monitors",  # tests/cluster/witness_clients.test.py
+        "Clients and monitors",  # tests/cluster/members/witness_clients.test.py
     ],
     "guides/audit_log.md": [
-        "Rotate the file", "When lines are lost",  # tests/cluster/audit_log.test.py
+        "Rotate the file", "When lines are lost",  # tests/cluster/access/audit_log.test.py
         "Send the lines to the journal",  # tests/hosts/journal.test.py
-        "Without an audit log",  # tests/cluster/audit_log.test.py
+        "Without an audit log",  # tests/cluster/access/audit_log.test.py
     ],
     "guides/add_remove_members.md": [
-        "After a wrong `etcdctl member update`",  # tests/cluster/moves.test.py
+        "After a wrong `etcdctl member update`",  # tests/cluster/members/moves.test.py
     ],
     "guides/replace_member.md": [
         "A single server without a backup",  # no command; its warning: log_levels.test.py
     ],
     "guides/full_store.md": [
-        "What works meanwhile", "btrfs, ZFS and snapshots",  # tests/cluster/file_systems.test.py
+        "What works meanwhile", "btrfs, ZFS and snapshots",  # cluster/faults/file_systems.test.py
     ],
-    "guides/witness_failure.md": ["The witness's disk is full"],  # cluster/disk_space.test.py
+    "guides/witness_failure.md": ["The witness's disk is full"],  # faults/disk_space.test.py
     "guides/docker.md": ["From a compose file for etcd"],  # no command
     "guides/fencing.md": ["S3, and other storage that cannot check a token"],  # no command
     "guides/from_etcd.md": ["Before you switch"],  # no procedure
     "guides/inspect_locks.md": [
-        "Move a lock to another member",  # tests/cluster/access.test.py
-        "Durable locks",  # tests/cluster/durable.test.py
+        "Move a lock to another member",  # tests/cluster/access/access.test.py
+        "Durable locks",  # tests/cluster/locks/durable.test.py
     ],
     "guides/python.md": [
-        "A lost lock", "A server that is stopped", "TLS",  # tests/cluster/python.test.py
+        "A lost lock", "A server that is stopped", "TLS",  # tests/cluster/python/python.test.py
         "Skip the work if the lock is taken",  # python_guide.test.py
     ],
     "guides/sites.md": [
@@ -81,7 +81,7 @@ TITLES_WITHOUT_RECIPE = {
     ],
     "guides/state_machine.md": ["Test it in the simulator"],  # the library's tests
     "guides/three_machines.md": ["Install"],  # tests/install
-    "guides/restart.md": ['"Written by a later version"'],  # tests/cluster/later_version.test.py
+    "guides/restart.md": ['"Written by a later version"'],  # cluster/daemon/later_version.test.py
     "start/install.md": [  # tests/install
         "The Debian package", "The static programs", "The wheel for Python", "Build only one form",
     ],
@@ -89,13 +89,13 @@ TITLES_WITHOUT_RECIPE = {
     "reference/configuration.md": ["Scheduled backups"],  # no procedure
     "reference/etcd_compatibility.md": [
         "What tenure migrate copies",  # no procedure
-        "Certificates as users",  # tests/cluster/certificate_users.test.py
+        "Certificates as users",  # tests/cluster/access/certificate_users.test.py
         "What is served", "Differences", "Limits", "Hostile clients",  # no procedure
     ],
     "reference/metrics.md": [
-        "Free space",  # tests/cluster/health.test.py
-        "Round trips and write times",  # tests/cluster/reasons.test.py
-        # tests/cluster/metrics_page.test.py:
+        "Free space",  # tests/cluster/monitoring/health.test.py
+        "Round trips and write times",  # tests/cluster/monitoring/reasons.test.py
+        # tests/cluster/monitoring/metrics_page.test.py:
         "All metrics", "The member and its cluster", "Clients and their locks",
         "The key-value store", "Groups and their logs", "The lease protocol", "With etcd's names",
         "The process",

@@ -14,7 +14,7 @@ import tempfile
 from pages import page, replaced
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "house"))
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster/support"))
 import cluster  # noqa: E402
 import tap  # noqa: E402
 from cluster import wait_for  # noqa: E402

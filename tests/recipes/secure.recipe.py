@@ -132,7 +132,7 @@ def a_lost_certificate_is_replaced_while_another_one_works(world):
     world.sh(first, LOST.block("--out new-laptop"))
     status, out = put_with("laptop")
     expect(status == 1 and "is revoked" in out, "the lost certificate is refused", out)
-    # tests/cluster/revocation.test.py has a user from before feature level 5.
+    # tests/cluster/access/revocation.test.py has a user from before feature level 5.
     status, out = world.attempt(first, LOST.block("--revoke without-id"))
     expect(status == 3, "a new user has no certificates without an id", out)
     for folder in ("desktop", "new-laptop"):

@@ -17,7 +17,7 @@ import time
 import traceback
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path += [str(HERE.parent / "cluster"), str(HERE.parent / "house")]
+sys.path += [str(HERE.parent / "cluster/support"), str(HERE.parent / "house")]
 import cluster  # noqa: E402
 import hosts  # noqa: E402
 import store  # noqa: E402

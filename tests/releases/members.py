@@ -11,7 +11,7 @@ import subprocess
 import sys
 
 sys.path += [str(pathlib.Path(__file__).resolve().parents[1] / folder)
-             for folder in ("cluster", "house")]
+             for folder in ("cluster/support", "house")]
 import cluster  # noqa: E402
 import hosts  # noqa: E402
 

@@ -45,7 +45,7 @@ def main():
                         ("the_upgrade_passes", upgrade)):
         failed, output = failures_of(*words)
         suite.check(name, not failed, output)
-    levels = TREE / "src/base/feature_level.h"
+    levels = TREE / "src/common/node_base/feature_level.h"
     text = levels.read_text()
     for feature in FEATURES:
         levels.write_text(re.sub(rf"(#define {feature}) .*", r"\1 1U", text))

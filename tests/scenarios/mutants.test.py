@@ -77,7 +77,8 @@ def build_player(name, tree, rest):
     if any(path.endswith(".h") for path in changed):
         sources = ["core.c"]  # as one source, the headers are read once
         (tree / "core.c").write_text("".join(
-            f'#include "{folder}/{path.name}"\n' for folder in ("lease", "log", "replica")
+            f'#include "{folder}/{path.name}"\n'
+            for folder in ("paxos/lease", "paxos/log", "node/replica")
             for path in sorted((SOURCE / "src" / folder).glob("*.c"))))
     objects, why = compile_into(tree, sources)
     if objects is None:

@@ -24,16 +24,17 @@ PLAY = "build/bin/tenure-sim play --explain "
 FUNCTION = r"\[`(\w+)\(\)`\]\(\.\./\.\./([^)]*)\)"
 QUOTES = r'<!--((?:,? "[^"]+")+) -->'
 SCENARIO = r"\[(\w+)\]\(\.\./\.\./(tests/scenarios/\w+\.txt)\)" + QUOTES
-CASE = r"\[(\w+)\]\(\.\./\.\./(tests/\w+/\w+_test\.c)\) `(\w+)`" + QUOTES
-GOOD_CODE = "[`tell_returned()`](../../src/lease/lease.c)"
+CASE = r"\[(\w+)\]\(\.\./\.\./(tests/[\w/]+_test\.c)\) `(\w+)`" + QUOTES
+GOOD_CODE = "[`tell_returned()`](../../src/paxos/lease/lease.c)"
 WRITE = "[log_write](../../tests/scenarios/log_write.txt)"
 GOOD_RUN = f'It works: {WRITE}<!-- "commits" -->'
-GOOD_CASE = "[lease_test](../../tests/unit/lease_test.c) `H2_who_drops_stands_back_for_two_leases`"
+GOOD_CASE = ("[lease_test](../../tests/unit/paxos/lease/lease_test.c) "
+             "`H2_who_drops_stands_back_for_two_leases`")
 PLANTED = f"""
     {PLAY}tests/scenarios/gone.txt
     TN_TEST_ONLY=gone build/tests/group_machines_test
 | a | `TN_GONE`, `gone_ns`, `tn_gone()` | {GOOD_CODE} | {GOOD_RUN} |
-| a call | b | [`tn_assert()`](../../src/lease/lease.c) | {GOOD_RUN} |
+| a call | b | [`tn_assert()`](../../src/paxos/lease/lease.c) | {GOOD_RUN} |
 | a declaration | b | [`tn_group_close()`](../../include/tenure/group.h) | {GOOD_RUN} |
 | only in the question | b | {GOOD_CODE} | It works: {WRITE}<!-- "commits", "When is a value" --> |
 | another name | b | {GOOD_CODE} | {GOOD_RUN.replace("[log_write]", "[log_window]")} |
@@ -109,7 +110,7 @@ found = list(faults_of(PLANTED))
 suite.check("origins_planted_faults_are_found", found == [
     f"fails: {PLAY}tests/scenarios/gone.txt",
     "fails: TN_TEST_ONLY=gone build/tests/group_machines_test",
-    "src/lease/lease.c does not define tn_assert()",
+    "src/paxos/lease/lease.c does not define tn_assert()",
     "include/tenure/group.h does not define tn_group_close()",
     "no public name TN_GONE", "no public name gone_ns", "no public name tn_gone",
     "log_write does not print: When is a value",

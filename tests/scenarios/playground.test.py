@@ -19,7 +19,7 @@ import tempfile
 import urllib.parse
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE.parent / "house"), str(HERE.parent / "cluster")]
+sys.path[:0] = [str(HERE.parent / "house"), str(HERE.parent / "cluster/support")]
 import browser  # noqa: E402
 import cluster  # noqa: E402
 import tap  # noqa: E402

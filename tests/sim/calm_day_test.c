@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "sim/simulation.h"
+#include "sim/simulation/simulation.h"
 
 #define SLOTS_MAX 4096U
 

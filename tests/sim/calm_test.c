@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "sim/simulation.h"
+#include "sim/simulation/simulation.h"
 #include "sim/world/world_internal.h"
 
 #define MEMBERS 3U

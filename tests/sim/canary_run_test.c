@@ -9,10 +9,10 @@
 
 #include <cmocka.h>
 
-#include "kv/kv_internal.h"
-#include "replica/peers/replica_links.h"
+#include "server/kv/kv_internal.h"
+#include "node/replica/peers/replica_links.h"
 #include "sim/judges/allowances.h"
-#include "sim/simulation.h"
+#include "sim/simulation/simulation.h"
 #include "sim/world/world_internal.h"
 #include "sim/world/world_service.h"
 

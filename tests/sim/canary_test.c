@@ -8,8 +8,8 @@
 #include <cmocka.h>
 #include <string.h>
 
-#include "lease/lease_locks.h"
-#include "lease/lease_machine.h"
+#include "paxos/lease/lease_locks.h"
+#include "paxos/lease/lease_machine.h"
 #include "support/world_script.h"
 
 #define RHO 333333U

@@ -11,8 +11,8 @@
 
 #include <tenure/error.h>
 
-#include "base/feature_level.h"
-#include "store/wal_codec.h"
+#include "common/node_base/feature_level.h"
+#include "paxos/disk/wal_codec.h"
 #include "support/cluster_story.h"
 
 #define MS TN_MILLISECOND

@@ -7,9 +7,9 @@
 
 #include <cmocka.h>
 
-#include "replica/apply/once_id.h"
+#include "node/replica/apply/once_id.h"
 #include "sim/world/world_internal.h"
-#include "store/wal_codec.h"
+#include "paxos/disk/wal_codec.h"
 #include "support/cluster_story.h"
 
 static void G4_a_survivor_goes_on_alone_and_grows_again(void **state)

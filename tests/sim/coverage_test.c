@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "sim/coverage.h"
+#include "sim/simulation/coverage.h"
 
 #define STATE TN_CHANGE_PROMOTED
 

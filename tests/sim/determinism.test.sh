@@ -24,14 +24,16 @@ int main(int argc, char **argv)
     return tn__run_campaign(argc == 1 ? &nodes : argv[1][0] == 'l' ? &logs : &stores);
 }
 MAIN
-sources="$work/main.c src/cmd/sim/simulate_run_*.c src/check/linear.c \
-    src/check/linear_search.c src/check/kv_model*.c src/check/watch_judge.c"
-for file in src/sim/*.c src/sim/*/*.c src/replica/*.c src/replica/*/*.c \
-    src/lease/*.c src/log/*.c src/wire/*.c src/store/*.c \
-    src/locks/*.c src/locks/*/*.c \
-    src/service/*.c src/kv/*.c src/etcd/*.c src/convert/*.c src/start/*.c \
-    src/base/*.c src/os/assert.c src/os/journal.c src/os/log_batch.c; do
+sources="$work/main.c src/cmd/sim/simulate_run_*.c src/sim/check/linear.c \
+    src/sim/check/linear_search.c src/sim/check/kv_model*.c src/sim/check/watch_judge.c"
+for file in src/sim/*/*.c src/node/replica/*.c src/node/replica/*/*.c src/paxos/*/*.c \
+    src/common/locks/*.c src/node/locks/*.c src/server/locks/*.c src/client/protocol/*.c \
+    src/server/service/*.c src/server/kv/*.c src/server/etcd/*.c src/server/takeover/*.c \
+    src/node/etcd/*.c src/node/convert/*.c src/node/start/*.c \
+    src/common/base/*.c src/common/node_base/*.c \
+    src/common/os/assert.c src/common/os/journal.c src/common/os/log_batch.c; do
     case "$file" in
+    src/sim/check/* | src/sim/harness/*) ;;
     src/sim/scenario*) ;; # plays scripts, not seeds
     *) sources="$sources $file" ;;
     esac

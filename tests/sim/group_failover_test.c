@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "base/random.h"
-#include "replica/peers/crash.h"
+#include "common/base/random.h"
+#include "node/replica/peers/crash.h"
 #include "sim/world/world.h"
 
 #define NODES 3U

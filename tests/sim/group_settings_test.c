@@ -8,8 +8,8 @@
 
 #include <tenure/error.h>
 
-#include "log/log_enlarge.h"
-#include "log/log_machine.h"
+#include "paxos/log/log_enlarge.h"
+#include "paxos/log/log_machine.h"
 #include "support/cluster_story.h"
 
 #define WINDOW_SLOTS 8U /* of the stories */

@@ -10,7 +10,7 @@
 
 #include <tenure/sim.h>
 
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 /* This request needs no preparation: it leaves out one number. */
 #define SKIP_ONE 7

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "sim/simulation.h"
+#include "sim/simulation/simulation.h"
 
 #define NODES 3U
 #define SEEDS_MAX 200U

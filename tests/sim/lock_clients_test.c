@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "base/random.h"
+#include "common/base/random.h"
 #include "sim/clients/lock_clients_internal.h"
 #include "sim/judges/forward_trials.h"
 #include "support/world_script.h"

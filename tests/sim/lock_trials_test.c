@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "base/numbers.h"
-#include "base/random.h"
+#include "common/base/numbers.h"
+#include "common/base/random.h"
 #include "sim/judges/lock_trials.h"
 #include "support/world_script.h"
 

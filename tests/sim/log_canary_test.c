@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "sim/judges/log_judge.h"
-#include "sim/simulation.h"
+#include "sim/simulation/simulation.h"
 
 /* ---- Broken worlds --------------------------------------------------------------------------- */
 

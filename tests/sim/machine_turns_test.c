@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "base/numbers.h"
-#include "sim/simulation.h"
+#include "common/base/numbers.h"
+#include "sim/simulation/simulation.h"
 
 #define NODES 3U
 #define STREAM 16U /* unprepared values that a member has in flight */

@@ -1,4 +1,5 @@
-/* Random seeds reach each coverage mark (base/mark.h). The test ends as soon as they have.
+/* Random seeds reach each coverage mark (common/node_base/mark.h). The test ends as soon as they
+ * have.
  *
  * timeout: 7200 */
 #include <setjmp.h>
@@ -8,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "sim/coverage.h"
+#include "sim/simulation/coverage.h"
 
 #define SEEDS_MAX 9000U
 

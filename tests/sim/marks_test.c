@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "sim/simulation.h"
+#include "sim/simulation/simulation.h"
 
 static struct tn__simulation_result run(struct tn__swarm_request swarm)
 {

@@ -1,4 +1,5 @@
-/* Changes of the members that a caller waits for (base/member_change.h), in simulated time. */
+/* Changes of the members that a caller waits for (common/node_base/member_change.h), in simulated
+ * time. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

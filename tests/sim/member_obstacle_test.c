@@ -11,15 +11,15 @@
 
 #include <tenure/error.h>
 
-#include "replica/peers/replica_delays.h"
-#include "replica/peers/replica_links.h"
-#include "log/log_machine.h"
-#include "replica/members/replica_copies.h"
-#include "replica/members/replica_placements.h"
-#include "replica/members/replica_seen.h"
-#include "replica/peers/replica_health.h"
-#include "replica/replica_give_way.h"
-#include "store/wal_codec.h"
+#include "node/replica/peers/replica_delays.h"
+#include "node/replica/peers/replica_links.h"
+#include "paxos/log/log_machine.h"
+#include "node/replica/members/replica_copies.h"
+#include "node/replica/members/replica_placements.h"
+#include "node/replica/members/replica_seen.h"
+#include "node/replica/peers/replica_health.h"
+#include "node/replica/replica_give_way.h"
+#include "paxos/disk/wal_codec.h"
 #include "support/cluster_story.h"
 
 static struct story story;

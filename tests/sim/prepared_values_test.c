@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "sim/simulation.h"
+#include "sim/simulation/simulation.h"
 
 static uint64_t first_seed = 1;
 static uint64_t seeds_count = 30;

@@ -11,10 +11,10 @@
 
 #include <tenure/error.h>
 
-#include "replica/apply/replica_replay.h"
-#include "replica/members/replica_seen.h"
-#include "replica/peers/replica_health.h"
-#include "replica/replica_view.h"
+#include "node/replica/apply/replica_replay.h"
+#include "node/replica/members/replica_seen.h"
+#include "node/replica/peers/replica_health.h"
+#include "node/replica/replica_view.h"
 #include "support/cluster_story.h"
 
 enum { A, B, C, D };

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "check/text_diff.h"
+#include "sim/check/text_diff.h"
 #include "sim/scenario/scenario.h"
 
 #define FILES_MAX 200

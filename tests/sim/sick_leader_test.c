@@ -8,9 +8,9 @@
 
 #include <cmocka.h>
 
-#include "base/numbers.h"
-#include "replica/members/replica_seen.h"
-#include "replica/replica_give_way.h"
+#include "common/base/numbers.h"
+#include "node/replica/members/replica_seen.h"
+#include "node/replica/replica_give_way.h"
 #include "support/judged_world.h"
 
 #define NODES_MAX 5U

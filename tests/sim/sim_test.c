@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "sim/simulation.h"
+#include "sim/simulation/simulation.h"
 
 #define SEED_FIRST 700000U
 

@@ -15,7 +15,7 @@
 
 #include <cmocka.h>
 
-#include "sim/verdicts.h"
+#include "sim/simulation/verdicts.h"
 
 #define OUTPUT_BYTES 65536U
 

@@ -1,4 +1,4 @@
-/* All links are slow, and no member fills them with copies (base/bulk_pings.h). */
+/* All links are slow, and no member fills them with copies (common/node_base/bulk_pings.h). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,13 +7,13 @@
 
 #include <cmocka.h>
 
-#include "base/numbers.h"
-#include "base/random.h"
-#include "replica/peers/replica_delays.h"
-#include "replica/peers/replica_links.h"
-#include "replica/replica_give_way.h"
-#include "base/bytes.h"
-#include "sim/simulation.h"
+#include "common/base/numbers.h"
+#include "common/base/random.h"
+#include "node/replica/peers/replica_delays.h"
+#include "node/replica/peers/replica_links.h"
+#include "node/replica/replica_give_way.h"
+#include "common/base/bytes.h"
+#include "sim/simulation/simulation.h"
 
 #define NODES 3U
 #define RATE 37500U /* 300 kbit/s */

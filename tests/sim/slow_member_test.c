@@ -7,10 +7,10 @@
 
 #include <cmocka.h>
 
-#include "base/feature_level.h"
-#include "base/numbers.h"
-#include "replica/members/planner.h"
-#include "replica/peers/replica_delays.h"
+#include "common/node_base/feature_level.h"
+#include "common/base/numbers.h"
+#include "node/replica/members/planner.h"
+#include "node/replica/peers/replica_delays.h"
 #include "support/judged_world.h"
 
 #define NODES 3U

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "sim/faults/processors.h"
-#include "sim/simulation.h"
+#include "sim/simulation/simulation.h"
 #include "sim/world/world_service.h"
 
 #define NODES 3U

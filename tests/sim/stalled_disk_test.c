@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "base/random.h"
+#include "common/base/random.h"
 #include "support/judged_world.h"
 
 #define NODES_MAX 5U

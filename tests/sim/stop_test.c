@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "replica/replica_stop.h"
+#include "node/replica/replica_stop.h"
 #include "sim/world/world_internal.h"
 #include "support/judged_world.h"
 

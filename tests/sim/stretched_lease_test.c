@@ -1,5 +1,5 @@
-/* A leader's lease grows while a majority answers late, and shrinks again (lease/lease_stretch.h).
- * Whole simulated nodes, under the judges of leases and logs. */
+/* A leader's lease grows while a majority answers late, and shrinks again
+ * (paxos/lease/lease_stretch.h). Whole simulated nodes, under the judges of leases and logs. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,11 +9,11 @@
 
 #include <cmocka.h>
 
-#include "base/feature_level.h"
-#include "base/numbers.h"
-#include "base/random.h"
-#include "lease/lease_machine.h"
-#include "replica/candidacy.h"
+#include "common/node_base/feature_level.h"
+#include "common/base/numbers.h"
+#include "common/base/random.h"
+#include "paxos/lease/lease_machine.h"
+#include "node/replica/candidacy.h"
 #include "sim/judges/lease_judge.h"
 #include "support/judged_world.h"
 

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "sim/faults/faults.h"
-#include "sim/swarm.h"
+#include "sim/simulation/swarm.h"
 
 static void A_seed_means_the_same_whatever_is_left_off(void **state)
 {

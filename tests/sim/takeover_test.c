@@ -7,7 +7,7 @@
 #include <cmocka.h>
 #include <string.h>
 
-#include "start/takeover.h"
+#include "server/takeover/takeover.h"
 #include "sim/start/takeover_world.h"
 
 #define SEEDS 1000U

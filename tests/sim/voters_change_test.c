@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "base/random.h"
-#include "lease/lease_voters.h"
+#include "common/base/random.h"
+#include "paxos/lease/lease_voters.h"
 #include "sim/world/world.h"
 
 #define LEASES 100U

@@ -1,5 +1,5 @@
 /* Operators hand groups over, close them at a member and delete them there. The real code decides
- * what that means for votes and leases (replica/durable/recovery.h), and the judge watches. */
+ * what that means for votes and leases (node/replica/durable/recovery.h), and the judge watches. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

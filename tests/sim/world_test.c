@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-#include "base/random.h"
+#include "common/base/random.h"
 #include "sim/clients/log_clients.h"
 #include "sim/world/machines.h"
 #include "support/judged_world.h"

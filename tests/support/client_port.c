@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/node_internal.h"
+#include "node/runtime/node_internal.h"
 
 struct cluster client_port_cluster;
 

@@ -1,9 +1,9 @@
 #include "support/etcd_message.h"
 
-#include "base/assert.h"
-#include "base/random.h"
-#include "base/span.h"
-#include "etcd/items.h"
+#include "common/base/assert.h"
+#include "common/base/random.h"
+#include "common/base/span.h"
+#include "server/etcd/items.h"
 
 #define ITEMS_MAX 4U
 #define SPAN_BYTES_MAX 40U

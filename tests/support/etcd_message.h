@@ -2,8 +2,8 @@
 #ifndef TN_TESTS_SUPPORT_ETCD_MESSAGE_H
 #define TN_TESTS_SUPPORT_ETCD_MESSAGE_H
 
-#include "base/arena.h"
-#include "etcd/types.h"
+#include "common/node_base/arena.h"
+#include "server/etcd/types.h"
 
 /* All types, ended by NULL. */
 extern const struct tn__etcd_type *const etcd_types[];

@@ -13,9 +13,9 @@
 
 #include <openssl/sha.h>
 
-#include "base/bytes.h"
-#include "base/crc32c.h"
-#include "store/wal_codec.h"
+#include "common/base/bytes.h"
+#include "common/node_base/crc32c.h"
+#include "paxos/disk/wal_codec.h"
 #include "support/group_cluster.h"
 
 #define ENVELOPE_BYTES 40U

@@ -1,4 +1,4 @@
-/* Writes data directories in the format of release c710730, for tests of src/convert.
+/* Writes data directories in the format of release c710730, for tests of src/node/convert.
  *
  * Slot n of each group has the value "add a n" for GROUP_MACHINE. In even slots the value is also
  * request n / 2 of FORMER_CLIENT. */
@@ -7,7 +7,7 @@
 
 #include <tenure/log.h>
 
-#include "store/file.h"
+#include "common/node_base/file.h"
 
 #define FORMER_CLIENT 4711U
 #define FORMER_CEILING 5000000U

@@ -12,7 +12,8 @@
 #include <unistd.h>
 
 /* Ports below those that Linux gives to outgoing connections. So no connection takes a port between
- * this call and the moment when the caller listens. tests/cluster/cluster.py does the same. */
+ * this call and the moment when the caller listens. tests/cluster/support/cluster.py does the
+ * same. */
 #define TN_PORTS_FIRST 10000U
 #define TN_PORTS_OF_PROCESS 32U
 #define TN_PORTS_PROCESSES 700U

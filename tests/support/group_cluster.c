@@ -13,8 +13,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/crc32c.h"
-#include "node/group/node_groups.h"
+#include "common/node_base/crc32c.h"
+#include "node/runtime/group/node_groups.h"
 #include "support/slow_build.h"
 
 static int apply(struct counters *counters, const struct tn_execution *execution)

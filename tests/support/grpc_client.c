@@ -17,9 +17,9 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#include "etcd/protobuf.h"
-#include "http/grpc.h"
-#include "net/stream.h"
+#include "server/etcd/protobuf.h"
+#include "server/http/grpc.h"
+#include "node/net/stream.h"
 #include "support/socket_io.h"
 
 #define WAIT_SECONDS 60

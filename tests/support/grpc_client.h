@@ -8,8 +8,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/arena.h"
-#include "etcd/types.h"
+#include "common/node_base/arena.h"
+#include "server/etcd/types.h"
 
 #define GRPC_STREAMS_MAX 8U
 

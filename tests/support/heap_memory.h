@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "base/buffer.h"
+#include "common/base/buffer.h"
 
 /* The context is the count, an int64_t. */
 static inline void *heap_allocate(void *context, void *block, size_t bytes)

@@ -2,7 +2,7 @@
 #ifndef TN_TESTS_HELLO_H
 #define TN_TESTS_HELLO_H
 
-#include "wire/handshake.h"
+#include "paxos/wire/handshake.h"
 
 /* Of the first start of member `node` of the cluster "tenure", whose `count` members are 1 "a",
  * 2 "b" and so on. It has one lease table, "fast": 10 s, 11 s and 12 s. */

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
+#include "common/base/assert.h"
 #include "support/replica_world.h"
 
 static void on_append(void *context, const struct tn_record *record)

@@ -5,7 +5,7 @@
 
 #include <tenure/lease.h>
 
-#include "replica/replica.h"
+#include "node/replica/replica.h"
 
 #define WORLD_NODES_MAX 5U
 #define WORLD_MAIL_MAX 16384U

@@ -9,11 +9,11 @@
 
 #include <cmocka.h>
 
-#include "base/numbers.h"
-#include "base/random.h"
-#include "log/log_leave.h"
-#include "log/log_witness.h"
-#include "replica/durable/recovery.h"
+#include "common/base/numbers.h"
+#include "common/base/random.h"
+#include "paxos/log/log_leave.h"
+#include "paxos/log/log_witness.h"
+#include "node/replica/durable/recovery.h"
 
 #define PAYLOADS_MAX 65536U
 #define WRITES_MAX 8192U

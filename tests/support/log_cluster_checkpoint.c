@@ -8,10 +8,10 @@
 
 #include <cmocka.h>
 
-#include "base/assert.h"
-#include "base/numbers.h"
-#include "log/log_configuration.h"
-#include "log/log_witness.h"
+#include "common/base/assert.h"
+#include "common/base/numbers.h"
+#include "paxos/log/log_configuration.h"
+#include "paxos/log/log_witness.h"
 
 void cluster_configurations(const struct cluster_node *node, struct tn_log_recovered *recovered)
 {

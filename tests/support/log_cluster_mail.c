@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "base/random.h"
-#include "log/log_machine.h"
+#include "common/base/random.h"
+#include "paxos/log/log_machine.h"
 #include "support/log_cluster.h"
 
 /* ---- Mail ------------------------------------------------------------------------------------ */

@@ -15,8 +15,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "node/disk/node_found.h"
-#include "os/clock.h"
+#include "node/runtime/disk/node_found.h"
+#include "common/os/clock.h"
 #include "support/free_port.h"
 #include "support/temporary.h"
 

@@ -6,10 +6,10 @@
 
 #include <tenure/error.h>
 
-#include "base/assert.h"
-#include "base/bytes.h"
-#include "base/crc32c.h"
-#include "etcd/raft_log.h"
+#include "common/base/assert.h"
+#include "common/base/bytes.h"
+#include "common/node_base/crc32c.h"
+#include "server/etcd/raft_log.h"
 #include "support/heap_memory.h"
 
 #define RAFT_FILES_MAX 4

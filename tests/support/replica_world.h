@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
-#include "base/assert.h"
-#include "replica/peers/frames.h"
+#include "common/base/assert.h"
+#include "node/replica/peers/frames.h"
 
 static inline void *test_allocate(void *context, void *block, size_t bytes)
 {

@@ -6,13 +6,13 @@
 
 #include <string.h>
 
-#include "base/sizes.h"
-#include "log/log_enlarge.h"
-#include "log/log_leave.h"
-#include "log/log_prefetch.h"
-#include "log/log_round_trips.h"
-#include "log/log_share.h"
-#include "replica/replica.h"
+#include "common/node_base/sizes.h"
+#include "paxos/log/log_enlarge.h"
+#include "paxos/log/log_leave.h"
+#include "paxos/log/log_prefetch.h"
+#include "paxos/log/log_round_trips.h"
+#include "paxos/log/log_share.h"
+#include "node/replica/replica.h"
 
 #define SELF 1U
 #define SELF_BIT (1U << SELF)
@@ -156,7 +156,7 @@ uint32_t tn__log_prefetch_handles(const struct tn_log *log, uint64_t found[TN__L
     return 0;
 }
 
-/* Of log/log_round_trips.c. The real functions would write beyond this machine. */
+/* Of paxos/log/log_round_trips.c. The real functions would write beyond this machine. */
 void tn__log_follow_round_trips(struct tn_log *log, const struct tn__round_trips *trips)
 {
     (void)log;
@@ -229,7 +229,7 @@ void tn_log_forwarded(const struct tn_log *log, struct tn_log_forwarded forwarde
     fail_msg("%p %p", (const void *)log, (void *)forwarded);
 }
 
-/* Of log/log_sized.c, which has tn_log_status() too. */
+/* Of paxos/log/log_sized.c, which has tn_log_status() too. */
 void tn__own_log_counters(const struct tn_log *log, struct tn_log_counters *counters)
 {
     fail_msg("%p %p", (const void *)log, (void *)counters);

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/crc32c.h"
+#include "common/base/assert.h"
+#include "common/node_base/crc32c.h"
 
 #define STATES_MAX (1U << 25)
 

@@ -9,12 +9,12 @@
 
 #include <cmocka.h>
 
-#include "base/bytes.h"
-#include "base/crc32c.h"
-#include "base/random.h"
-#include "os/memory.h"
-#include "replica/durable/log_writer.h"
-#include "store/wal_codec.h"
+#include "common/base/bytes.h"
+#include "common/node_base/crc32c.h"
+#include "common/base/random.h"
+#include "common/node_os/memory.h"
+#include "node/replica/durable/log_writer.h"
+#include "paxos/disk/wal_codec.h"
 
 enum {
     RECORDS_MAX = 3,

@@ -8,7 +8,7 @@
 #define TN_TESTS_SUPPORT_WAL_RIG_H
 
 #include "sim/world/sim_disk.h"
-#include "store/wal.h"
+#include "paxos/disk/wal.h"
 
 /* The key of group 2 after a test has deleted it. The script writes nothing under it. */
 #define RIG_LATER_KEY (2 + TN_GROUP_ID_MAX + 1)

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
+#include "common/base/assert.h"
 
 void script_finish_writes(struct world_script *script)
 {

@@ -16,13 +16,14 @@ import sys
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(SOURCE / "tools"))
 import test as runner  # noqa: E402
-from tidy import PURE  # noqa: E402
+from tidy import PLACES, PURE, SIMULATED  # noqa: E402
 
 BUILD = SOURCE / "build" / "arm64"
 LIBRARIES = SOURCE / "build/unpacked/arm64/usr/lib/aarch64-linux-gnu"
-FOLDERS = (*PURE, "sim", "check")  # the last two have the simulated disk and the checkers
-OTHERS = "|".join(path.name for path in (SOURCE / "src").iterdir() if path.name not in FOLDERS)
-OF_THE_RUNTIME = re.compile(rf"(?!os/memory\.h)({OTHERS})/|tenure/(tenure|node|group)\.h")
+FOLDERS = (*PURE, *SIMULATED)  # the latter have the simulated disk and the checkers
+OTHERS = "|".join(folder for folder in PLACES if folder not in FOLDERS)
+OF_THE_RUNTIME = re.compile(
+    rf"(?!common/node_os/memory\.h)({OTHERS})/|tenure/(tenure|node|group)\.h")
 QEMU = f"qemu-aarch64 -L /usr/aarch64-linux-gnu -E LD_LIBRARY_PATH={LIBRARIES}"
 TEST_SECONDS = 3600
 RULES = f"""
@@ -50,8 +51,9 @@ def is_pure(path, seen=()):
 
 
 def compile_all(tests):
-    shared = [path for folder in FOLDERS for path in sorted(SOURCE.glob(f"src/{folder}/*.c"))]
-    shared += [SOURCE / f"src/os/{name}.c" for name in ("assert", "journal", "memory", "shortage")]
+    shared = [path for folder in FOLDERS for path in sorted(SOURCE.glob(f"src/{folder}/**/*.c"))]
+    shared += [SOURCE / f"src/common/{name}.c"
+               for name in ("os/assert", "os/journal", "node_os/memory", "node_os/shortage")]
     shared += filter(is_pure, sorted(SOURCE.glob("tests/support/*.c")))
     objects = {path: f"{path.parent.name}/{path.stem}.o" for path in (*shared, *tests)}
     lines = [f"build {name}: compile {path}" for path, name in objects.items()]
@@ -70,7 +72,7 @@ def program(name, script):
 
 
 def main(pattern=""):
-    tests = [path for path in sorted(SOURCE.glob("tests/unit/*_test.c"))
+    tests = [path for path in sorted(SOURCE.glob("tests/unit/**/*_test.c"))
              if runner.selected(path.stem, pattern) and is_pure(path)]
     if not compile_all(tests):
         return 1

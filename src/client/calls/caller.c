@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/numbers.h"
-#include "os/clock.h"
+#include "common/base/numbers.h"
+#include "common/os/clock.h"
 
 /* ---- Rounds ---------------------------------------------------------------------------------- */
 

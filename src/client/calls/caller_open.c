@@ -5,8 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/numbers.h"
-#include "base/visible.h"
+#include "common/base/numbers.h"
+#include "common/base/visible.h"
 #include "client/calls/caller.h"
 #include "client/calls/unit_settings.h"
 

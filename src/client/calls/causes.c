@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/numbers.h"
-#include "os/clock.h"
+#include "common/base/numbers.h"
+#include "common/os/clock.h"
 
 const char *tn__call_timeout_advice(bool is_late)
 {

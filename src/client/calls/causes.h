@@ -2,7 +2,7 @@
 #ifndef TN_CLIENT_CAUSES_H
 #define TN_CLIENT_CAUSES_H
 
-#include "base/text.h"
+#include "common/base/text.h"
 #include "client/calls/caller.h"
 
 /* What to append to the reason of a failure. `is_late`: the time of --timeout has run out. */

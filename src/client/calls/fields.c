@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/base64.h"
+#include "common/base/base64.h"
 
 const char *tn__json_text(const json_t *object, const char *name, const char *otherwise)
 {

@@ -8,7 +8,7 @@
 
 #include <jansson.h>
 
-#include "base/conditions.h"
+#include "common/base/conditions.h"
 
 /* Bytes from the API, terminated; free `at`. */
 struct tn__json_bytes {

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "base/base64.h"
+#include "common/base/base64.h"
 
 #define DEPTH_OF_ANSWER 1U
 #define DEPTH_OF_PAIR 3U /* nesting: the answer, its array "kvs", the pair */

@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/span.h"
+#include "common/base/span.h"
 
 struct tn__pairs {
     char *body; /* NULL: no answer was accepted */

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "flags/flag_values.h"
+#include "common/flags/flag_values.h"
 
 #define BLANKS " \t\r"
 #define DEFAULT_CLIENT_PORT 2379

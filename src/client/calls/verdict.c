@@ -5,7 +5,7 @@
 
 #include <tenure/error.h>
 
-#include "http/answer.h"
+#include "common/http/answer.h"
 
 /* Status codes of gRPC. */
 enum {
@@ -75,7 +75,7 @@ static const struct own_error {
     enum tn__answer_verdict verdict;
 } own_errors[] = {
     {"bad_request", 400, TN_ANSWER_FINAL},
-    {"tls", 400, TN_ANSWER_FINAL}, /* from net/tls_derived.c, to a request without TLS */
+    {"tls", 400, TN_ANSWER_FINAL}, /* from common/net/tls_derived.c, to a request without TLS */
     {"unauthorized", 401, TN_ANSWER_FINAL},
     {"forbidden", 403, TN_ANSWER_FINAL},
     {"not_found", 404, TN_ANSWER_FINAL},

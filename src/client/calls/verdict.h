@@ -14,7 +14,7 @@
 
 #include <jansson.h>
 
-#include "base/text.h"
+#include "common/base/text.h"
 
 enum tn__answer_verdict {
     TN_ANSWER_FINAL,       /* a success, or a refusal that each member would give */

@@ -6,7 +6,7 @@
 
 #include "client/http/client_wait.h"
 #include "client/http/connection.h"
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 int tn__http_pump(struct tn__http *http, char *body, size_t size, size_t *bytes, tn_time deadline)
 {

@@ -8,14 +8,14 @@
 
 #include <jansson.h>
 
-#include "base/assert.h"
+#include "common/base/assert.h"
 #include "client/http/client_body.h"
 #include "client/http/client_wait.h"
 #include "client/http/connection.h"
 #include "client/http/pool.h"
 #include "client/http/password_warning.h"
-#include "net/address.h"
-#include "os/clock.h"
+#include "common/net/address.h"
+#include "common/os/clock.h"
 
 int tn__http_open(struct tn__http *http, const char *endpoint, const struct tn__http_tls *tls)
 {

@@ -14,8 +14,8 @@
 #include <tenure/error.h>
 #include <tenure/types.h>
 
-#include "flags/flag_values.h"
-#include "http/answer.h"
+#include "common/flags/flag_values.h"
+#include "common/http/answer.h"
 
 #define TN_HTTP_WHY_BYTES 512
 #define TN_HTTP_BODY_BYTES_MAX (1U << 30) /* many keys of the store */

@@ -12,10 +12,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/assert.h"
-#include "flags/flag_values.h"
-#include "os/clock.h"
-#include "os/thread.h"
+#include "common/base/assert.h"
+#include "common/flags/flag_values.h"
+#include "common/os/clock.h"
+#include "common/os/thread.h"
 
 struct tn__resolve {
     atomic_int owners; /* the callers and the thread */

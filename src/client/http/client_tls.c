@@ -11,12 +11,12 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
-#include "base/assert.h"
+#include "common/base/assert.h"
 #include "client/http/tls_cache.h"
-#include "net/derived.h"
-#include "net/openssl_guard.h"
-#include "net/tls_dates.h"
-#include "net/tls_trust.h"
+#include "common/net/derived.h"
+#include "common/net/openssl_guard.h"
+#include "common/net/tls_dates.h"
+#include "common/net/tls_trust.h"
 
 bool tn__http_tls_fail(struct tn__http *http, const char *what, const char *which)
 {

@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "os/clock.h"
+#include "common/base/assert.h"
+#include "common/os/clock.h"
 
 static _Thread_local struct tn__http_observer thread_observer;
 

@@ -11,7 +11,7 @@
 
 #include "client/http/client_tls.h"
 #include "client/http/client_wait.h"
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 /* A quiet connection sends nothing. Keep-alives detect that its other end has gone, and keep it in
  * the tables of routers. */

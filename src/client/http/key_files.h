@@ -9,7 +9,7 @@
 #ifndef TN_CLIENT_KEY_FILES_H
 #define TN_CLIENT_KEY_FILES_H
 
-#include "net/derived_keys.h"
+#include "common/net/derived_keys.h"
 
 #define TN_NEXT_KEY_NAME "next.key"
 #define TN_OLD_KEY_NAME "old.key"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "net/address.h"
+#include "common/net/address.h"
 
 static bool carries_password(const char *path)
 {

@@ -3,10 +3,10 @@
 #include <string.h>
 #include <sys/eventfd.h>
 
-#include "base/assert.h"
-#include "base/numbers.h"
+#include "common/base/assert.h"
+#include "common/base/numbers.h"
 #include "client/http/pool_internal.h"
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 /* Between two searches for expired connections. */
 #define SWEEP_NS TN_SECOND

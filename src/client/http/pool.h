@@ -28,7 +28,7 @@
 #define TN_CLIENT_POOL_H
 
 #include "client/http/client_http.h"
-#include "locks/client/lock_endpoints.h"
+#include "client/protocol/lock_endpoints.h"
 
 #define TN_POOL_ATTEMPTS_MAX 8U
 #define TN_POOL_IDLE_MAX 128U

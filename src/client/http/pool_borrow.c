@@ -12,10 +12,10 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "base/numbers.h"
+#include "common/base/numbers.h"
 #include "client/http/client_wait.h"
 #include "client/http/pool_internal.h"
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 #define DRIVEN_MAX (TN_POOL_ATTEMPTS_MAX + TN_LOCK_ENDPOINTS_MAX)
 

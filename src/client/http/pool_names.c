@@ -6,10 +6,10 @@
 #include <string.h>
 #include <sys/un.h>
 
-#include "base/assert.h"
+#include "common/base/assert.h"
 #include "client/http/pool_internal.h"
-#include "net/address.h"
-#include "os/clock.h"
+#include "common/net/address.h"
+#include "common/os/clock.h"
 
 /* Addresses that are younger are not looked up again. */
 #define ADDRESSES_NS TN_SECOND

@@ -14,11 +14,11 @@
 
 #include "client/http/client_tls.h"
 #include "client/http/key_files.h"
-#include "net/derived.h"
-#include "net/openssl_guard.h"
-#include "net/tls_trust.h"
-#include "os/clock.h"
-#include "os/process.h"
+#include "common/net/derived.h"
+#include "common/net/openssl_guard.h"
+#include "common/net/tls_trust.h"
+#include "common/os/clock.h"
+#include "common/os/process.h"
 
 /* Files that can't be loaded are tried again after this time, even if they look the same: their
  * times are coarse, and the cause may have been a lack of descriptors. */

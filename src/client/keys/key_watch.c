@@ -6,10 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/numbers.h"
+#include "common/base/assert.h"
+#include "common/base/numbers.h"
 #include "client/calls/causes.h"
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 /* ---- Connecting ------------------------------------------------------------------------------ */
 

@@ -1,7 +1,7 @@
 /* Follows the changes of keys, from a revision on, through any endpoint.
  *
- * This is the host of locks/watch/watch_client.h, which makes the decisions. It turns actions into
- * requests of etcd's JSON API, and their answers into events.
+ * This is the host of client/protocol/watch_client.h, which makes the decisions. It turns actions
+ * into requests of etcd's JSON API, and their answers into events.
  *
  * A stream gets no fresh auth token. So a watch with a login also sends a request four times within
  * a token's time, whose answer may have one. */
@@ -11,7 +11,7 @@
 #include <pthread.h>
 
 #include "client/calls/caller.h"
-#include "locks/watch/watch_client.h"
+#include "client/protocol/watch_client.h"
 
 /* Its user sets the first group of fields, zeroes the others, and calls tn__key_watch_start(). */
 struct tn__key_watch {

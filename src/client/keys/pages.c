@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 /* Pairs of one answer. For each answer the server counts all keys that follow, so few long answers
  * are much faster than many short ones. Their length grows until they have PAGE_BYTES. */

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "locks/durable_queue.h"
+#include "common/locks/durable_queue.h"
 
 json_t *tn__write_guard_compares(const struct tn__write_guard *guard)
 {

@@ -1,4 +1,4 @@
-/* A guard makes a transaction depend on a durable lock (locks/durable_queue.h).
+/* A guard makes a transaction depend on a durable lock (common/locks/durable_queue.h).
  *
  * The store compares the holder's key in the same transaction as the writes. Its creation revision
  * shows that the key has not been deleted, by a release or an expiry. Its version shows that the

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "client/locks/exchange.h"
-#include "locks/lock_words.h"
+#include "client/protocol/lock_words.h"
 
 /* Does this answer of /v1/who show a holder? An owner that has no client for the name may keep it
  * for itself, as with --want. */

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/numbers.h"
+#include "common/base/numbers.h"
 #include "client/locks/exchange.h"
 #include "client/locks/outer.h"
 

@@ -5,7 +5,7 @@
 
 #include "client/locks/exchange.h"
 #include "client/locks/outer.h"
-#include "locks/lock_words.h"
+#include "client/protocol/lock_words.h"
 
 static bool has_text(const struct tn__exchange *exchange, const char *field, const char *text)
 {

@@ -5,11 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/numbers.h"
+#include "common/base/numbers.h"
 #include "client/locks/exchange.h"
 #include "client/locks/outer.h"
-#include "os/clock.h"
-#include "os/entropy.h"
+#include "common/os/clock.h"
+#include "common/os/entropy.h"
 
 /* The end of a released session may arrive just after the answer to the release. */
 #define DRAIN_NS (5 * TN_MILLISECOND)

@@ -1,4 +1,4 @@
-/* One lock that this program holds: the host of the client in locks/client/lock_client.h.
+/* One lock that this program holds: the host of the client in client/protocol/lock_client.h.
  *
  * The client makes all decisions. The keeper carries out its actions by blocking HTTP calls, on
  * CLOCK_BOOTTIME, and words its reasons. One thread at a time may use it. */
@@ -7,7 +7,7 @@
 
 #include "client/calls/caller.h"
 #include "client/locks/queue.h"
-#include "locks/client/lock_client.h"
+#include "client/protocol/lock_client.h"
 
 /* The limit of a wait is a time, TN_TIME_NEVER, or this: ask once, and take what is free. */
 #define TN_KEEPER_ONCE TN_LOCK_ONCE

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/numbers.h"
+#include "common/base/numbers.h"
 #include "client/locks/exchange.h"
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 enum subject { NO_SUBJECT, NAME, ENDPOINT };
 

@@ -1,10 +1,10 @@
-/* A durable lock is a queue of keys in the store, as in etcd (locks/durable_queue.h). This file
- * reads such a queue through etcd's JSON API. */
+/* A durable lock is a queue of keys in the store, as in etcd (common/locks/durable_queue.h). This
+ * file reads such a queue through etcd's JSON API. */
 #ifndef TN_CLIENT_QUEUE_H
 #define TN_CLIENT_QUEUE_H
 
 #include "client/calls/fields.h"
-#include "locks/durable_queue.h"
+#include "common/locks/durable_queue.h"
 
 #define TN_QUEUE_MODE_BYTES 24U
 

@@ -7,12 +7,12 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "base/numbers.h"
-#include "base/visible.h"
+#include "common/base/numbers.h"
+#include "common/base/visible.h"
 #include "client/calls/login.h"
 #include "client/locks/outer.h"
 #include "client/public/client_internal.h"
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 #define IDLE_CHANNELS_MAX 64
 

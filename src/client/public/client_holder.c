@@ -20,7 +20,7 @@
 
 #include "client/locks/exchange.h"
 #include "client/public/client_internal.h"
-#include "locks/other_kind.h"
+#include "common/locks/other_kind.h"
 
 struct search {
     const char *name;

@@ -17,8 +17,8 @@
 #include "client/keys/write_guard.h"
 #include "client/keys/pages.h"
 #include "client/public/options.h"
-#include "locks/watch/watch_client.h"
-#include "os/thread.h"
+#include "client/protocol/watch_client.h"
+#include "common/os/thread.h"
 
 enum tn__renewer_state {
     TN_RENEWER_GONE,   /* no thread was started, or it is only to be joined */
@@ -69,7 +69,7 @@ struct tn__why {
 /* Empties the buffer. */
 struct tn__why tn__why_begin(char *text, size_t size);
 
-/* Write the reason as one line (base/visible.h), and return `error`. */
+/* Write the reason as one line (common/base/visible.h), and return `error`. */
 __attribute__((format(printf, 3, 4))) int tn__why_fail(struct tn__why why, int error,
                                                        const char *format, ...);
 

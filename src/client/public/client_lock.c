@@ -24,11 +24,11 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
-#include "base/assert.h"
-#include "base/numbers.h"
+#include "common/base/assert.h"
+#include "common/base/numbers.h"
 #include "client/public/client_internal.h"
-#include "os/clock.h"
-#include "os/thread.h"
+#include "common/os/clock.h"
+#include "common/os/thread.h"
 
 /* A short wait shortens the timeout of its rounds, but not below this. */
 #define ROUND_NS_MIN TN_SECOND

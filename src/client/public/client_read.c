@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/numbers.h"
+#include "common/base/numbers.h"
 #include "client/public/client_internal.h"
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 /* Parsed JSON needs ten times the memory of small pairs. So a page of a list has at most this share
  * of its pairs, unless it is short anyway. */

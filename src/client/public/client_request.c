@@ -4,11 +4,11 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/numbers.h"
+#include "common/base/numbers.h"
 #include "client/calls/causes.h"
 #include "client/calls/login.h"
 #include "client/public/client_internal.h"
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 #define PAUSE_NS_MIN (50 * TN_MILLISECOND)
 #define PAUSE_NS_MAX TN_SECOND

@@ -14,8 +14,8 @@
 
 #include "client/keys/key_watch.h"
 #include "client/public/client_internal.h"
-#include "os/clock.h"
-#include "os/thread.h"
+#include "common/os/clock.h"
+#include "common/os/thread.h"
 
 #define RESTART_NS (500 * TN_MILLISECOND)
 

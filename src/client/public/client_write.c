@@ -9,7 +9,7 @@
 
 #include <tenure/version.h>
 
-#include "base/numbers.h"
+#include "common/base/numbers.h"
 #include "client/public/client_internal.h"
 
 struct changes {

@@ -2,7 +2,7 @@
 #ifndef TN_CLIENT_OPTIONS_H
 #define TN_CLIENT_OPTIONS_H
 
-#include "base/text.h"
+#include "common/base/text.h"
 #include "client/locks/keeper.h"
 
 struct tn__client_options {

@@ -10,10 +10,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "check/explore_mutants.h"
+#include "sim/check/explore_mutants.h"
 #include "cmd/sim/simulate.h"
 #include "cmd/sim/simulate_search.h"
-#include "flags/flags.h"
+#include "node/flags/flags.h"
 
 /* `--quick` is for every day: the searches that take at most so long, 30 s in all. */
 #define QUICK_SECONDS 1

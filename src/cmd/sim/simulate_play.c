@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "check/text_diff.h"
+#include "sim/check/text_diff.h"
 #include "cmd/sim/simulate.h"
-#include "flags/flags.h"
+#include "node/flags/flags.h"
 #include "sim/scenario/scenario.h"
 
 static const struct tn__flag option_table[] = {

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "cmd/sim/simulate_run.h"
-#include "flags/flags.h"
+#include "node/flags/flags.h"
 
 /* With --seconds alone, that many events: the seconds decide. */
 #define EVENTS_UNBOUNDED 1000000000U

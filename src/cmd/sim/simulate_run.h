@@ -13,10 +13,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "sim/coverage.h"
+#include "sim/simulation/coverage.h"
 #include "sim/judges/allowances.h"
-#include "sim/simulation.h"
-#include "sim/verdicts.h"
+#include "sim/simulation/simulation.h"
+#include "sim/simulation/verdicts.h"
 
 #define TN_RUN_THREADS_MAX 64U
 #define TN_RUN_FAILED_SEEDS_MAX 32U

@@ -3,9 +3,9 @@
  * A run of one seed prints what the seed means, what happened and the hash over all of it. A
  * campaign of many prints one line for each fault: in how many seeds it happened; a fault that was
  * on and never happened in a long campaign fails it, because then nothing was shown about it. So
- * does a rare state that was reached too seldom (sim/coverage.h). The first violation is shrunk:
- * faults are left off for as long as some violation stays. A terminal gets only the failures and a
- * summary, unless --verbose is given. */
+ * does a rare state that was reached too seldom (sim/simulation/coverage.h). The first violation is
+ * shrunk: faults are left off for as long as some violation stays. A terminal gets only the
+ * failures and a summary, unless --verbose is given. */
 #define _POSIX_C_SOURCE 200809L
 
 #include <inttypes.h>
@@ -17,7 +17,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/numbers.h"
+#include "common/base/numbers.h"
 #include "cmd/sim/simulate_run.h"
 
 /* From so many seeds on, a fault that never happened is a failure of the campaign. */

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "cmd/sim/simulate_run.h"
-#include "replica/members/obstacle_text.h"
+#include "node/replica/members/obstacle_text.h"
 
 #define TRACED_BYTES_MAX 48U /* of a message of etcd, or a command of the store */
 

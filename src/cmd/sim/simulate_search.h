@@ -6,8 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "check/explore_lease.h"
-#include "check/explore_log.h"
+#include "sim/check/explore_lease.h"
+#include "sim/check/explore_log.h"
 
 /* Statuses beside those of every program. */
 #define TN_SEARCH_VIOLATION 3

@@ -8,8 +8,8 @@
 #include <tenure/version.h>
 
 #include "cmd/sim/simulate.h"
-#include "flags/flags.h"
-#include "os/standard_streams.h"
+#include "node/flags/flags.h"
+#include "common/node_os/standard_streams.h"
 
 struct command {
     const char *name;

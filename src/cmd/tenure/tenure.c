@@ -5,14 +5,14 @@
 
 #include <tenure/version.h>
 
-#include "base/assert.h"
-#include "cmd/cmd_signals.h"
+#include "common/base/assert.h"
+#include "cmd/common/cmd_signals.h"
 #include "cmd/tenure/access/tool_auth.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/tool.h"
 #include "cmd/tenure/tool_former.h"
-#include "os/standard_streams.h"
-#include "os/journal.h"
+#include "common/node_os/standard_streams.h"
+#include "common/os/journal.h"
 
 /* With --json even wrong usage ends in an object: look for the flag without reading the others. */
 static bool wants_json(int argc, char **argv)

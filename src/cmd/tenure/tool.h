@@ -13,12 +13,12 @@
 
 #include <tenure/limits.h>
 
-#include "base/text.h"
+#include "common/base/text.h"
 #include "client/calls/caller.h"
 #include "client/calls/causes.h"
 #include "client/calls/login.h"
-#include "cmd/cmd_print.h"
-#include "flags/flags.h"
+#include "cmd/common/cmd_print.h"
+#include "node/flags/flags.h"
 
 /* Statuses of `tenure` beyond those of every program. */
 #define TN_TOOL_LOCKED 3

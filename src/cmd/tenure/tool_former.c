@@ -9,11 +9,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/assert.h"
-#include "cmd/cmd_signals.h"
+#include "common/base/assert.h"
+#include "cmd/common/cmd_signals.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/locks/tool_lock.h"
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 /* The environment variable TENURE_NAME normally sets --name, the name of a member. But the legacy
  * command `tenure hold` exports its lock's name in TENURE_NAME, and also in this variable. So if

@@ -9,8 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "os/journal.h"
-#include "os/memory.h"
+#include "common/os/journal.h"
+#include "common/node_os/memory.h"
 
 #define C_LIBRARY "libc.so.6"
 

@@ -7,9 +7,9 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "flags/messages.h"
-#include "os/file_posix.h"
-#include "start/directory.h"
+#include "node/flags/messages.h"
+#include "common/node_os/file_posix.h"
+#include "node/start/directory.h"
 
 static const char *get_variable(const char *name)
 {

@@ -8,7 +8,7 @@
 #ifndef TN_CMD_DAEMON_DIRECTORY_H
 #define TN_CMD_DAEMON_DIRECTORY_H
 
-#include "flags/flags.h"
+#include "node/flags/flags.h"
 
 /* Check that tenured may use the data directory `chosen`. Returns false, and logs the reason, if
  * etcd would use another directory with the same options, that directory has data, and tenured has

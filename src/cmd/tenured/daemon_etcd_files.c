@@ -12,12 +12,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "etcd/buckets.h"
-#include "flags/messages.h"
-#include "kv/kv_snapshot.h"
-#include "os/entropy.h"
-#include "os/file_posix.h"
-#include "cmd/cmd_restore.h"
+#include "server/etcd/buckets.h"
+#include "node/flags/messages.h"
+#include "server/kv/kv_snapshot.h"
+#include "common/os/entropy.h"
+#include "common/node_os/file_posix.h"
+#include "cmd/common/cmd_restore.h"
 
 #define CONSISTENT_INDEX "consistent_index"
 

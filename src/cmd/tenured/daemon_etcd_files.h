@@ -1,4 +1,5 @@
-/* Reads the files of a stopped etcd, to take over its data (start/takeover.h). Nothing is written.
+/* Reads the files of a stopped etcd, to take over its data (server/takeover/takeover.h). Nothing is
+ * written.
  *
  *   open: lock them, read the log --> load: read the database --> close
  *
@@ -9,8 +10,8 @@
 
 #include <stdatomic.h>
 
-#include "start/takeover_rule.h"
-#include "kv/kv.h"
+#include "server/takeover/takeover_rule.h"
+#include "server/kv/kv.h"
 
 struct tn__etcd_file {
     int descriptor; /* negative: the file is not open */

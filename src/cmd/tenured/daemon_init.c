@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "flags/messages.h"
+#include "node/flags/messages.h"
 
 /* The longest wait, in seconds, for other processes after the server has ended. The process that
  * reports the server's crash to the peers needs 2 s. */

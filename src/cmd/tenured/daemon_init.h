@@ -2,8 +2,8 @@
  * tenured as process 1 of a container.
  *
  * When process 1 ends, the kernel kills all other processes of its namespace. The reporter process
- * (node/reporter.h), which tells the peers of a crash, must outlive the server, so the server must
- * not be process 1.
+ * (node/runtime/reporter.h), which tells the peers of a crash, must outlive the server, so the
+ * server must not be process 1.
  */
 #ifndef TN_CMD_DAEMON_INIT_H
 #define TN_CMD_DAEMON_INIT_H

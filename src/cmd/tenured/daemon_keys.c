@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 
 #include "client/http/key_files.h"
-#include "flags/messages.h"
+#include "node/flags/messages.h"
 
 struct key_credential {
     char path[PATH_MAX];

@@ -11,8 +11,8 @@
 #include <openssl/crypto.h>
 #include <uv.h>
 
-#include "os/memory.h"
-#include "os/shortage.h"
+#include "common/node_os/memory.h"
+#include "common/node_os/shortage.h"
 
 static void *resize(void *block, size_t bytes)
 {

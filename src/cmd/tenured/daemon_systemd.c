@@ -11,9 +11,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cmd/cmd_notify.h"
-#include "flags/messages.h"
-#include "node/node_health.h"
+#include "cmd/common/cmd_notify.h"
+#include "node/flags/messages.h"
+#include "node/runtime/node_health.h"
 
 /*
  * Longest interval between two checks by the watchdog thread, in microseconds. The interval is a

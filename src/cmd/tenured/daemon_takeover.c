@@ -7,16 +7,16 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "backup/backup.h"
-#include "base/lasting.h"
-#include "cmd/cmd_restore.h"
+#include "server/backup/backup.h"
+#include "common/node_base/lasting.h"
+#include "cmd/common/cmd_restore.h"
 #include "cmd/tenured/daemon_etcd_files.h"
-#include "flags/messages.h"
-#include "node/node_lobby.h"
-#include "os/file_posix.h"
-#include "start/directory.h"
-#include "start/fence.h"
-#include "start/takeover.h"
+#include "node/flags/messages.h"
+#include "node/runtime/node_lobby.h"
+#include "common/node_os/file_posix.h"
+#include "node/start/directory.h"
+#include "node/start/fence.h"
+#include "server/takeover/takeover.h"
 
 /*
  * Minimum time between log messages that differ only in why a member is not connected. That reason

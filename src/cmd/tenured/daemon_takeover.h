@@ -1,15 +1,15 @@
 /*
  * Takes over the data directory of a stopped etcd member: the startup state TAKE_OVER
- * (start/start.h, start/takeover.h).
+ * (node/start/start.h, server/takeover/takeover.h).
  *
- * The caller's thread runs the startup listener (node/node_lobby.h), and the takeover's state
- * machine. A worker thread does the file I/O, so that health probes and other members get answers
- * meanwhile.
+ * The caller's thread runs the startup listener (node/runtime/node_lobby.h), and the takeover's
+ * state machine. A worker thread does the file I/O, so that health probes and other members get
+ * answers meanwhile.
  */
 #ifndef TN_CMD_DAEMON_TAKEOVER_H
 #define TN_CMD_DAEMON_TAKEOVER_H
 
-#include "node/node_start.h"
+#include "node/runtime/node_start.h"
 
 /*
  * Take over etcd's data directory; a callback for struct tn__node_opening. Errors, described in

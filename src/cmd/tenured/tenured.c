@@ -1,7 +1,7 @@
 /* tenured: a member of a cluster, as a program.
  *
- * It reads its options and opens a node (node/node_start.h), which does everything on a thread of
- * its own. Then this thread only takes signals:
+ * It reads its options and opens a node (node/runtime/node_start.h), which does everything on a
+ * thread of its own. Then this thread only takes signals:
  *
  *   SIGTERM, SIGINT   until the node is open: end at once, as nothing is held yet.
  *                     Then: release what is held, and leave. A second one ends the program at once.
@@ -23,10 +23,10 @@
 
 #include <tenure/tenure.h>
 
-#include "api/monitor/api_probes.h"
-#include "api/port/api_open.h"
-#include "backup/backup_schedule.h"
-#include "base/lasting.h"
+#include "server/api/monitor/api_probes.h"
+#include "server/api/port/api_open.h"
+#include "server/backup/backup_schedule.h"
+#include "common/node_base/lasting.h"
 #include "cmd/tenured/daemon_allocator.h"
 #include "cmd/tenured/daemon_directory.h"
 #include "cmd/tenured/daemon_init.h"
@@ -34,17 +34,17 @@
 #include "cmd/tenured/daemon_shortage.h"
 #include "cmd/tenured/daemon_systemd.h"
 #include "cmd/tenured/daemon_takeover.h"
-#include "flags/flags_file.h"
-#include "flags/messages.h"
-#include "flags/node_flags.h"
-#include "node/node_health.h"
-#include "node/reporter.h"
-#include "os/clock.h"
-#include "os/journal.h"
-#include "os/log_batch.h"
-#include "os/memory.h"
-#include "os/process.h"
-#include "os/standard_streams.h"
+#include "server/flags/flags_file.h"
+#include "node/flags/messages.h"
+#include "node/flags/node_flags.h"
+#include "node/runtime/node_health.h"
+#include "node/runtime/reporter.h"
+#include "common/os/clock.h"
+#include "common/os/journal.h"
+#include "common/os/log_batch.h"
+#include "common/node_os/memory.h"
+#include "common/os/process.h"
+#include "common/node_os/standard_streams.h"
 
 /* Between two tries to start: one second, doubling to this. */
 #define TRY_AGAIN_S_MAX 10U

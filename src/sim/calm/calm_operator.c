@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "lease/quorum.h"
+#include "paxos/lease/quorum.h"
 #include "sim/faults/faults_internal.h"
 
 #define POLL_NS (50 * TN_MILLISECOND)

@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 
-#include "base/numbers.h"
-#include "base/random.h"
+#include "common/base/numbers.h"
+#include "common/base/random.h"
 
 /* Most calls outlast the wait at the end of a run, so that a forgotten one is found there. */
 #define PATIENT_NS (3600 * TN_SECOND)

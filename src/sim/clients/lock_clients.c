@@ -6,8 +6,8 @@
 
 #include <stdlib.h>
 
-#include "base/assert.h"
-#include "locks/lease_clients_internal.h"
+#include "common/base/assert.h"
+#include "server/locks/lease_clients_internal.h"
 #include "sim/clients/lock_clients_internal.h"
 
 _Static_assert(TN_LOCK_SCRIPTED >= TN_LOCK_NAMES_MAX, "no random client uses the name of scripts");

@@ -1,7 +1,7 @@
 /* Clients that lock names through simulated nodes, and whether they were told the truth.
  *
  * Each node of a world of leases has the lock service that a real one has
- * (locks/server/lock_service.h). Simulated clients acquire, wait, renew, release and
+ * (server/locks/lock_service.h). Simulated clients acquire, wait, renew, release and
  * vanish, each with a clock of its own within rho. They send each request to a member picked at
  * random, and ask for names that no program of a node uses.
  *
@@ -26,7 +26,7 @@
 #ifndef TN_SIM_LOCK_CLIENTS_H
 #define TN_SIM_LOCK_CLIENTS_H
 
-#include "locks/lease_clients.h"
+#include "server/locks/lease_clients.h"
 #include "sim/world/world.h"
 
 #define TN_LOCK_CLIENTS_MAX 16U

@@ -6,8 +6,8 @@
 #ifndef TN_SIM_LOCK_CLIENTS_INTERNAL_H
 #define TN_SIM_LOCK_CLIENTS_INTERNAL_H
 
-#include "base/random.h"
-#include "locks/server/lock_service.h"
+#include "common/base/random.h"
+#include "server/locks/lock_service.h"
 #include "sim/clients/lock_clients.h"
 #include "sim/world/world_internal.h"
 

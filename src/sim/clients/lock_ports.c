@@ -6,12 +6,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/assert.h"
-#include "base/numbers.h"
-#include "locks/durable_queue.h"
-#include "service/etcd_stall.h"
+#include "common/base/assert.h"
+#include "common/base/numbers.h"
+#include "common/locks/durable_queue.h"
+#include "server/service/etcd_stall.h"
 #include "sim/world/world_service.h"
-#include "replica/peers/replica_relay.h"
+#include "node/replica/peers/replica_relay.h"
 #include "sim/clients/lock_clients_internal.h"
 
 #define PLACES 32U  /* of clients at one node */

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/random.h"
+#include "common/base/assert.h"
+#include "common/base/random.h"
 #include "sim/faults/faults.h"
 
 #define BATCH_MAX 4U

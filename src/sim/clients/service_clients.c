@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/bytes.h"
+#include "common/base/assert.h"
+#include "common/base/bytes.h"
 #include "sim/faults/faults.h"
 #include "sim/clients/service_clients_internal.h"
 

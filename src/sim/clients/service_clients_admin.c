@@ -3,8 +3,8 @@
  * it succeeds. */
 #include "sim/clients/service_clients_internal.h"
 
-#include "etcd/operator_messages.h"
-#include "kv/kv_certificates.h"
+#include "server/etcd/operator_messages.h"
+#include "server/kv/kv_certificates.h"
 
 #define TEXT(literal)                                                                              \
     {                                                                                              \

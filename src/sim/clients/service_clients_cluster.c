@@ -2,7 +2,7 @@
  * members and backups, and moves the leader. It changes no voters: operator_calls.c does that. */
 #include <string.h>
 
-#include "kv/kv_import.h"
+#include "server/kv/kv_import.h"
 #include "sim/clients/service_clients_internal.h"
 
 /* A peer URL that no simulated node has. A member that MemberAdd adds with it never starts. */

@@ -12,7 +12,7 @@
 #ifndef TN_SIM_SERVICE_CLIENTS_INTERNAL_H
 #define TN_SIM_SERVICE_CLIENTS_INTERNAL_H
 
-#include "base/random.h"
+#include "common/base/random.h"
 #include "sim/clients/service_clients.h"
 
 #define TN_CLIENT_WATCHES_MAX 3U

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "replica/replica.h"
+#include "common/base/assert.h"
+#include "node/replica/replica.h"
 #include "sim/faults/faults_internal.h"
 
 #define USUAL_FRAME_BYTES 4096U

@@ -2,8 +2,8 @@
  *
  * The plan is the hooks of a world. Faults of single frames, writes and timers are drawn for each.
  * Episodes begin, last and end: a partition, a pause, a slow disk. Which faults are on, and how
- * strong, is drawn by the swarm (sim/swarm.h). Everything follows from the plan's own stream of
- * random numbers.
+ * strong, is drawn by the swarm (sim/simulation/swarm.h). Everything follows from the plan's own
+ * stream of random numbers.
  *
  * A run is faulty first and calm later: tn__faults_heal() ends every episode and brings all nodes
  * back. From then on frames arrive soon, timers fire when due and writes succeed. Only
@@ -20,8 +20,8 @@
 #ifndef TN_SIM_FAULTS_H
 #define TN_SIM_FAULTS_H
 
-#include "base/random.h"
-#include "base/text.h"
+#include "common/base/random.h"
+#include "common/base/text.h"
 #include "sim/world/world.h"
 
 /* Name, number in the list of faults, which function begins it if it is an episode, sentence. */

@@ -9,7 +9,7 @@
  * A connection sends its oldest frame in parts, and its share is computed anew for each part. The
  * receiver learns of each part on a bulk connection, as in the runtime. The parts do not count as
  * events of the run. */
-#include "base/numbers.h"
+#include "common/base/numbers.h"
 #include "sim/faults/faults_internal.h"
 
 #define PACKET_BYTES 1460U

@@ -1,9 +1,9 @@
 /* Connections end when nothing arrives for a while, and are made anew when frames pass again.
  *
- * A real node ticks twice a second, and closes a connection after six silent ticks (net/peers.h).
- * A cut in one direction ends the connection at both sides. The ticks run only while there is
- * something to notice, so that they use no events in a sound cluster. */
-#include "lease/quorum.h"
+ * A real node ticks twice a second, and closes a connection after six silent ticks
+ * (node/net/peers.h). A cut in one direction ends the connection at both sides. The ticks run only
+ * while there is something to notice, so that they use no events in a sound cluster. */
+#include "paxos/lease/quorum.h"
 #include "sim/faults/faults_internal.h"
 
 #define TICK_NS (500 * TN_MILLISECOND)

@@ -2,11 +2,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/feature_level.h"
+#include "common/base/assert.h"
+#include "common/node_base/feature_level.h"
 #include "sim/faults/faults_internal.h"
-#include "store/checkpoint.h"
-#include "store/wal_codec.h"
+#include "paxos/disk/checkpoint.h"
+#include "paxos/disk/wal_codec.h"
 
 #define BLOCK 512U
 #define SLOWEST_NS (60 * TN_SECOND)

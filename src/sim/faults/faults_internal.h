@@ -17,7 +17,7 @@
 #ifndef TN_SIM_FAULTS_INTERNAL_H
 #define TN_SIM_FAULTS_INTERNAL_H
 
-#include "base/random.h"
+#include "common/base/random.h"
 #include "sim/faults/operator.h"
 
 #define MILLION 1000000U

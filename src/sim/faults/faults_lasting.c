@@ -8,8 +8,8 @@
  *
  * The faults act through `ailing` and the world's conditions: faults_process.c starts no dead
  * process, faults_disk.c delays or refuses writes, and faults_network.c delays or drops frames. */
-#include "base/assert.h"
-#include "lease/quorum.h"
+#include "common/base/assert.h"
+#include "paxos/lease/quorum.h"
 #include "sim/faults/faults_internal.h"
 
 static const enum tn__fault lasting_faults[] = {

@@ -1,5 +1,6 @@
-/* Faults at coverage marks (base/mark.h). A crash at a random moment hardly ever falls between two
- * given steps of a repair. So each seed picks a few marks, and one action for each of them.
+/* Faults at coverage marks (common/node_base/mark.h). A crash at a random moment hardly ever falls
+ * between two given steps of a repair. So each seed picks a few marks, and one action for each of
+ * them.
  *
  *   the product reaches a mark --> it is counted --picked--> its process is found --> the action
  *

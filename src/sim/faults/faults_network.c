@@ -1,13 +1,13 @@
 /* Faults of the network: the faults of each frame, and the episodes that cut, slow and turn. */
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/bytes.h"
-#include "base/numbers.h"
+#include "common/base/assert.h"
+#include "common/base/bytes.h"
+#include "common/base/numbers.h"
 #include "sim/faults/faults_internal.h"
-#include "wire/frame.h"
+#include "paxos/wire/frame.h"
 
-#define LENGTH_OFFSET 8U /* of a frame's length field (wire/frame.h) */
+#define LENGTH_OFFSET 8U /* of a frame's length field (paxos/wire/frame.h) */
 #define BURST_LOSS_PPM 900000U
 
 /* SLOW_LINK: so many bytes pass in a usual delay, of leases and of logs. */

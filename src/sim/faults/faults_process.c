@@ -1,7 +1,7 @@
 /* Faults of processes: crashes, starts, copies, pauses, clocks, timers, reporters. And what
  * operators do. */
-#include "base/assert.h"
-#include "replica/replica.h"
+#include "common/base/assert.h"
+#include "node/replica/replica.h"
 #include "sim/faults/faults_internal.h"
 
 #define START_TRIES_MAX 4U /* that fail in a row (C2) */
@@ -395,7 +395,7 @@ void tn__faults_reporter_begin(struct tn__faults *faults, uint32_t of, uint64_t 
  *
  * Mistakes at a start: a node gets other members, durations or another cluster than
  * the rest has, or a data directory that is not its latest one (V4). The others must refuse it
- * (replica/peers/greeting.h), and the judges see to it that it counts for none of them.
+ * (node/replica/peers/greeting.h), and the judges see to it that it counts for none of them.
  *
  *     a mistake is drawn --> the node crashes --> starts wrongly --> corrected: it crashes, and
  *                                                                    starts as it should

@@ -1,5 +1,5 @@
-/* Each process measures its round trips to the members, as the runtime does (base/round_trips.h):
- * when a connection begins, and then twice in a lease time.
+/* Each process measures its round trips to the members, as the runtime does
+ * (common/node_base/round_trips.h): when a connection begins, and then twice in a lease time.
  *
  *   IDLE --tick--> PING --> PONG --> BACK --sample--> IDLE
  *

@@ -1,8 +1,8 @@
-/* Rolling changes of the lease duration (lease/lease_times.h). A simulated operator restarts the
- * members one by one with the configured duration, a half of it or a quarter. Sometimes the
+/* Rolling changes of the lease duration (paxos/lease/lease_times.h). A simulated operator restarts
+ * the members one by one with the configured duration, a half of it or a quarter. Sometimes the
  * operator picks a new value before the previous one is rolled out. When fault injection ends, all
  * members get the full duration again. */
-#include "base/numbers.h"
+#include "common/base/numbers.h"
 #include "sim/faults/faults_internal.h"
 #include "sim/judges/allowances.h"
 

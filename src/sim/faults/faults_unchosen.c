@@ -6,7 +6,7 @@
  *
  * In the first case newer records replace the values, and in the second case a checkpoint does.
  * This file also tracks those records, because their loss uncovers the former values. */
-#include "base/assert.h"
+#include "common/base/assert.h"
 #include "sim/faults/faults_internal.h"
 #include "sim/judges/log_judge.h"
 

@@ -5,13 +5,13 @@
  *   any node proposes the next change ---> decided, some ---> each node executes it,
  *                                          time later         some time later
  *
- * Whether a change may be proposed is the node's own decision (lease/lease_voters.h). The log loses
- * nothing. After a restart a node executes the records again, from the first one on. A node may
- * also go straight to the newest record, as from a checkpoint (J8). Nodes that do not vote run on
- * beside the others, and want the same names. A node that was removed may vote again later, with
+ * Whether a change may be proposed is the node's own decision (paxos/lease/lease_voters.h). The log
+ * loses nothing. After a restart a node executes the records again, from the first one on. A node
+ * may also go straight to the newest record, as from a checkpoint (J8). Nodes that do not vote run
+ * on beside the others, and want the same names. A node that was removed may vote again later, with
  * its old state. That is a harder test than the product needs, because J10 rules it out. */
-#include "lease/lease_voters.h"
-#include "lease/quorum.h"
+#include "paxos/lease/lease_voters.h"
+#include "paxos/lease/quorum.h"
 #include "sim/faults/faults_internal.h"
 
 bool tn__faults_follows(const struct tn__faults *faults, uint32_t process, uint32_t version,

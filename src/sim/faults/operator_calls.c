@@ -3,7 +3,7 @@
  *
  *   FREE --> PENDING --the answer--> ANSWERED --the operator reads it, at once--> FREE
  *               '--its process ends, or the operator waits no longer-------------^ */
-#include "base/assert.h"
+#include "common/base/assert.h"
 #include "sim/faults/faults_internal.h"
 #include "sim/world/world_service.h"
 

@@ -4,7 +4,7 @@
  *
  * A plain crash seldom leaves anything of interest in a directory. So the loss is mostly timed for
  * one member, the victim, which survives it. All other faults and the clients go on meanwhile. */
-#include "lease/quorum.h"
+#include "paxos/lease/quorum.h"
 #include "sim/faults/faults_internal.h"
 
 #define STAGE_EVENTS_MAX 1500U

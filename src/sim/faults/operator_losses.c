@@ -4,8 +4,8 @@
  * own may lose its majority by that. Only the two predicates below limit the losses, including
  * disks that lose synced data. Each cites the page of the manual that justifies it. Sets of
  * members are bit masks by member id. */
-#include "base/feature_level.h"
-#include "lease/quorum.h"
+#include "common/node_base/feature_level.h"
+#include "paxos/lease/quorum.h"
 #include "sim/faults/faults_internal.h"
 
 #define STOP_NS (4 * TN_SECOND)

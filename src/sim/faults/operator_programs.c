@@ -3,7 +3,7 @@
  *     a program whose member has left a group opens it again, so that it can come back
  *     a program whose list of founders can't found the group gets another list
  *     a program deletes a group that is dissolved, and opens it when it is founded anew */
-#include "replica/members/replica_placements.h"
+#include "node/replica/members/replica_placements.h"
 #include "sim/faults/faults_internal.h"
 
 /* A witness has no program: it deletes a group when it learns of a higher key (node_witness.c). A

@@ -10,7 +10,7 @@
  * it. */
 #include <string.h>
 
-#include "replica/members/obstacle_text.h"
+#include "node/replica/members/obstacle_text.h"
 #include "sim/faults/faults_internal.h"
 
 #define NEW_MEMBERS 2U

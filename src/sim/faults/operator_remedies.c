@@ -1,13 +1,13 @@
 /* How the simulated operator reacts when a membership change is blocked or refused. The cluster
  * reports the cause (an *obstacle*) with advice for the user (its *remedy*, see
- * replica/members/obstacle_text.c). The operator follows only that advice, and picks at random
+ * node/replica/members/obstacle_text.c). The operator follows only that advice, and picks at random
  * among alternatives. The operator knows which machines it has stopped, and which are lost or
  * permanently faulty.
  *
  * If no obstacle is reported, the operator follows replace_member.md: it restarts a stopped member,
  * and replaces or removes a lost one. Quotations below are from the remedies. */
-#include "base/feature_level.h"
-#include "replica/members/obstacle_text.h"
+#include "common/node_base/feature_level.h"
+#include "node/replica/members/obstacle_text.h"
 #include "sim/faults/faults_internal.h"
 #include "sim/judges/allowances.h"
 

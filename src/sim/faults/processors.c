@@ -3,10 +3,10 @@
 
 #include <stdlib.h>
 
-#include "base/assert.h"
-#include "base/numbers.h"
-#include "base/turn_budget.h"
-#include "lease/quorum.h"
+#include "common/base/assert.h"
+#include "common/base/numbers.h"
+#include "common/node_base/turn_budget.h"
+#include "paxos/lease/quorum.h"
 #include "sim/faults/faults_internal.h"
 
 #define VALUE_BYTES 2048U

@@ -1,8 +1,8 @@
 /* Members that are short of processor time, and get a burst of large requests.
  *
  * Elsewhere in the simulator a turn takes no time. Here it takes time to parse a request, and to
- * send or receive its value. The budget of base/turn_budget.h decides how many requests and bulk
- * frames a turn takes, as in the runtime.
+ * send or receive its value. The budget of common/node_base/turn_budget.h decides how many requests
+ * and bulk frames a turn takes, as in the runtime.
  *
  *   IDLE --a request, or a frame with a value--> TURN --it has taken time--> PAUSED
  *     ^                                           | ^                          |

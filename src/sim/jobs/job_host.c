@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/assert.h"
+#include "common/base/assert.h"
 #include "sim/jobs/jobs_internal.h"
 
 #define MILLION 1000000U

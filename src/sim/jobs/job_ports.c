@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "locks/lock_words.h"
-#include "locks/server/lock_service_words.h"
-#include "service/etcd_stall.h"
+#include "client/protocol/lock_words.h"
+#include "server/locks/lock_service_words.h"
+#include "server/service/etcd_stall.h"
 #include "sim/jobs/jobs_internal.h"
 
 #define ALIVE_NS (10 * TN_SECOND)

@@ -1,7 +1,7 @@
 /* What jobs do at random: see jobs.h. */
 #include <stdlib.h>
 
-#include "base/assert.h"
+#include "common/base/assert.h"
 #include "sim/jobs/jobs_internal.h"
 #include "sim/judges/lock_trials.h"
 

@@ -29,7 +29,7 @@
 #define TN_SIM_JOBS_H
 
 #include "sim/judges/service_judge.h"
-#include "sim/swarm.h"
+#include "sim/simulation/swarm.h"
 
 struct tn__jobs; /* Opaque. */
 

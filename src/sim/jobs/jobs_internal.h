@@ -12,8 +12,8 @@
 #ifndef TN_SIM_JOBS_INTERNAL_H
 #define TN_SIM_JOBS_INTERNAL_H
 
-#include "base/numbers.h"
-#include "locks/client/lock_client.h"
+#include "common/base/numbers.h"
+#include "client/protocol/lock_client.h"
 #include "sim/clients/lock_clients_internal.h"
 #include "sim/jobs/jobs.h"
 #include "sim/world/world_service.h"

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "replica/members/obstacle_text.h"
+#include "node/replica/members/obstacle_text.h"
 #include "sim/judges/log_judge_internal.h"
 #include "sim/judges/obstacle_truth.h"
 

@@ -3,8 +3,8 @@
 
 #include <inttypes.h>
 
-#include "base/numbers.h"
-#include "log/log_witness.h"
+#include "common/base/numbers.h"
+#include "paxos/log/log_witness.h"
 #include "sim/judges/allowances.h"
 
 /* S1: a member with the group's lease is known as its leader. */

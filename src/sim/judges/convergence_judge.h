@@ -4,7 +4,7 @@
 #ifndef TN_SIM_CONVERGENCE_JUDGE_H
 #define TN_SIM_CONVERGENCE_JUDGE_H
 
-#include "base/text.h"
+#include "common/base/text.h"
 #include "sim/judges/members_truth.h"
 
 /* Have all groups converged? If not, `why` gets the first obstacle. */

@@ -3,8 +3,8 @@
 
 #include <inttypes.h>
 
-#include "base/random.h"
-#include "replica/compare/findings.h"
+#include "common/base/random.h"
+#include "node/replica/compare/findings.h"
 #include "sim/world/world_digests.h"
 #include "sim/world/world_internal.h"
 

@@ -1,8 +1,8 @@
 /* See forward_trials.h. */
 #include "sim/judges/forward_trials.h"
 
-#include "base/random.h"
-#include "locks/lease_forward.h"
+#include "common/base/random.h"
+#include "server/locks/lease_forward.h"
 #include "sim/judges/allowances.h"
 
 enum { TESTED = 0, RIVAL, CLIENTS_COUNT };

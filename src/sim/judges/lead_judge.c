@@ -1,9 +1,9 @@
 /* See lead_judge.h. */
 #include "sim/judges/lead_judge.h"
 
-#include "base/numbers.h"
-#include "base/random.h"
-#include "lease/quorum.h"
+#include "common/base/numbers.h"
+#include "common/base/random.h"
+#include "paxos/lease/quorum.h"
 #include "sim/faults/processors.h"
 #include "sim/judges/allowances.h"
 

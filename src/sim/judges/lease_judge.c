@@ -10,10 +10,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/numbers.h"
-#include "lease/lease_locks.h"
-#include "lease/lease_machine.h"
+#include "common/base/assert.h"
+#include "common/base/numbers.h"
+#include "paxos/lease/lease_locks.h"
+#include "paxos/lease/lease_machine.h"
 #include "sim/judges/lease_judge_internal.h"
 #include "sim/world/world_date.h"
 

@@ -1,7 +1,7 @@
 /* What the judge of leases knows of adoptions (H10 to H14): which lock each owner serves, and which
  * leases an adopter may have replaced. */
-#include "base/numbers.h"
-#include "lease/lease_locks.h"
+#include "common/base/numbers.h"
+#include "paxos/lease/lease_locks.h"
 #include "sim/judges/lease_judge_internal.h"
 
 static struct adoption *adoption_of(struct judged_name *judged, uint64_t tag)

@@ -6,7 +6,7 @@
 
 #include <tenure/group.h>
 
-#include "base/numbers.h"
+#include "common/base/numbers.h"
 #include "sim/judges/lease_judge_internal.h"
 
 #define SHRINK_LEASES 30U

@@ -3,10 +3,10 @@
 
 #include <stdlib.h>
 
-#include "base/assert.h"
-#include "base/numbers.h"
-#include "base/random.h"
-#include "lease/quorum.h"
+#include "common/base/assert.h"
+#include "common/base/numbers.h"
+#include "common/base/random.h"
+#include "paxos/lease/quorum.h"
 #include "sim/judges/allowances.h"
 
 #define ENTRANTS_MAX 6U
@@ -25,7 +25,7 @@
  * of each other's waiting clients, and a member may lose its turn to an attempt in flight. */
 #define OVERTAKEN_MAX 3U
 
-/* A member ends a connection after 3 s of silence (net/peers.h). */
+/* A member ends a connection after 3 s of silence (node/net/peers.h). */
 #define SILENCE_NS_MAX (4 * TN_SECOND)
 
 /* One simulated client that competes for the lock in a test. */

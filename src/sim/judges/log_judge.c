@@ -7,12 +7,12 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "base/assert.h"
-#include "base/numbers.h"
-#include "check/growing_array.h"
-#include "replica/apply/replica_values.h"
+#include "common/base/assert.h"
+#include "common/base/numbers.h"
+#include "sim/check/growing_array.h"
+#include "node/replica/apply/replica_values.h"
 #include "sim/judges/log_judge_internal.h"
-#include "store/wal_states.h"
+#include "paxos/disk/wal_states.h"
 #include "sim/world/world_service.h"
 
 uint64_t tn__log_value_digest(const struct tn_log_value *value)

@@ -100,7 +100,7 @@ struct tn__log_operation *tn__log_judge_operation(const struct tn__log_judge *ju
 /* K4: each slot that a process shows to a reader is shown with its effect, or as skipped. */
 void tn__log_judge_readers(struct tn__log_judge *judge);
 
-/* After the run: every history, by the log's order and by search (check/linear.h). */
+/* After the run: every history, by the log's order and by search (sim/check/linear.h). */
 void tn__log_judge_histories(struct tn__log_judge *judge);
 
 /* A dissolved group has no members, and commits nothing. */

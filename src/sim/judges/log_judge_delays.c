@@ -7,7 +7,7 @@
  * granted that member a read lease. Timers may be late, so only a step of the leader's log after
  * that time must commit the slot. All times are on the leader's clock.
  */
-#include "base/numbers.h"
+#include "common/base/numbers.h"
 #include "sim/judges/log_judge_internal.h"
 
 #define DELAY_ROUND_TRIPS 4U

@@ -1,8 +1,8 @@
 /* The judge of logs: its groups under each key, and their slots. */
 #include <stdlib.h>
 
-#include "base/assert.h"
-#include "check/growing_array.h"
+#include "common/base/assert.h"
+#include "sim/check/growing_array.h"
 #include "sim/judges/log_judge_internal.h"
 #include "sim/judges/members_truth.h"
 

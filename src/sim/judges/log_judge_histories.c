@@ -1,9 +1,9 @@
 /* Checks after a run that each group's history is linearizable. It has a file of its own because
- * libtenure-sim links the rest of the log's judge without src/check. */
+ * libtenure-sim links the rest of the log's judge without src/sim/check. */
 #include <stdlib.h>
 
-#include "base/assert.h"
-#include "check/linear.h"
+#include "common/base/assert.h"
+#include "sim/check/linear.h"
 #include "sim/judges/log_judge_internal.h"
 
 /* A violation that is found after the run belongs to no single process. */
@@ -11,8 +11,8 @@
 
 #define SEARCH_BUDGET 200000U
 
-/* Convert a group's operations for check/linear.h, and return their number. Each sum of a counter
- * is treated as a write of that value. */
+/* Convert a group's operations for sim/check/linear.h, and return their number. Each sum of a
+ * counter is treated as a write of that value. */
 static size_t history_of(const struct tn__log_judge *judge, uint32_t key,
                          struct tn__linear_operation *history)
 {

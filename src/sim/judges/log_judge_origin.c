@@ -11,8 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/numbers.h"
-#include "check/growing_array.h"
+#include "common/base/numbers.h"
+#include "sim/check/growing_array.h"
 #include "sim/judges/log_judge_internal.h"
 
 /* ---- Which leftovers may stay ---------------------------------------------------------------- */

@@ -2,12 +2,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/bytes.h"
-#include "check/growing_array.h"
+#include "common/base/assert.h"
+#include "common/base/bytes.h"
+#include "sim/check/growing_array.h"
 #include "sim/judges/log_judge_internal.h"
 #include "sim/judges/members_truth.h"
-#include "replica/apply/once_id.h"
+#include "node/replica/apply/once_id.h"
 
 /* ---- Replay ---------------------------------------------------------------------------------- */
 

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "base/assert.h"
+#include "common/base/assert.h"
 #include "sim/judges/log_judge_internal.h"
 
 /* For each member id, how many orders of one kind are pending, have succeeded or have an unknown

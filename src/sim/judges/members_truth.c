@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/numbers.h"
-#include "lease/quorum.h"
+#include "common/base/numbers.h"
+#include "paxos/lease/quorum.h"
 #include "sim/judges/log_judge_internal.h"
 
 #define SAMPLE_NS (50 * TN_MILLISECOND)

@@ -16,7 +16,7 @@
 #ifndef TN_SIM_MEMBERS_TRUTH_H
 #define TN_SIM_MEMBERS_TRUTH_H
 
-#include "base/assert.h"
+#include "common/base/assert.h"
 #include "sim/judges/log_judge.h"
 
 #define TN_TRUTH_IDS_MAX 32U

@@ -1,7 +1,7 @@
 /* See obstacle_truth.h. Sets of members are bit masks by member id. */
 #include "sim/judges/obstacle_truth.h"
 
-#include "base/numbers.h"
+#include "common/base/numbers.h"
 #include "sim/judges/log_judge_internal.h"
 
 #define STEADY_LEASES 10U

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
+#include "common/base/assert.h"
 #include "sim/judges/log_judge_internal.h"
 
 struct tn__placement_judge {

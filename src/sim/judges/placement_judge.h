@@ -1,4 +1,4 @@
-/* Checks the invariants of groups with members of their own (replica/members/placement.h).
+/* Checks the invariants of groups with members of their own (node/replica/members/placement.h).
  *
  *   G4.groups   After a recovery, a group is on the survivor alone, or is dissolved.
  *   G8.values   A member that was never in a group stores none of its values.

@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 
-#include "base/assert.h"
-#include "lease/quorum.h"
+#include "common/base/assert.h"
+#include "paxos/lease/quorum.h"
 #include "sim/faults/faults.h"
 #include "sim/judges/allowances.h"
 

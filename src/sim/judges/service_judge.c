@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-#include "base/assert.h"
+#include "common/base/assert.h"
 #include "sim/judges/service_judge_internal.h"
 
 #define CHECK_INTERVAL_NS (250 * TN_MILLISECOND)

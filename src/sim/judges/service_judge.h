@@ -2,7 +2,7 @@
  * responses, and each command that a store executes.
  *
  * The committed log is the reference. When a slot is first executed, the judge replays it on a
- * model (check/kv_model.h), which gives the next *state*. Each call has a window of states. The
+ * model (sim/check/kv_model.h), which gives the next *state*. Each call has a window of states. The
  * window opens when the client sends the request, with the state of the most advanced member. It
  * closes when the response is sent, with the state of the serving member. The response must match a
  * state in this window, so checking linearizability needs no search. All times are read from the
@@ -19,8 +19,8 @@
  *   lease.P2  no renewal is acknowledged that was sent after the lease's end was committed
  *   lease.P3  in a steady cluster a lease expires soon after its TTL
  *   lease.P4  time in which no member leads does not count towards a TTL
- *   watch     the rules of check/watch_judge.h; a compaction cancels a watcher only if it may have
- *             removed events that the watcher has not received
+ *   watch     the rules of sim/check/watch_judge.h; a compaction cancels a watcher only if it may
+ *             have removed events that the watcher has not received
  *   holder    Lock and Campaign succeed only for the oldest key under the lock's name. A member
  *             deletes the key of a call that its client has abandoned, but never the key of a call
  *             that has succeeded
@@ -56,7 +56,7 @@
 #define TN_SIM_CERTIFICATES_END 64U
 
 /* The server's rare states that a campaign must reach: name, minimum rate, description
- * (sim/rare_states.h). */
+ * (sim/simulation/rare_states.h). */
 #define TN_SERVED_TABLE(X)                                                                         \
     X(WRITE, 480, "a write is answered")                                                           \
     X(READ, 480, "a read is answered")                                                             \

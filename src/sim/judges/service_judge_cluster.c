@@ -4,8 +4,8 @@
 
 #include <tenure/error.h>
 
-#include "base/assert.h"
-#include "kv/kv_snapshot.h"
+#include "common/base/assert.h"
+#include "server/kv/kv_snapshot.h"
 #include "sim/judges/service_judge_internal.h"
 
 /* The service's timeout for a membership change or a leader transfer. */

@@ -16,9 +16,9 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/numbers.h"
-#include "check/growing_array.h"
-#include "check/kv_model.h"
+#include "common/base/numbers.h"
+#include "sim/check/growing_array.h"
+#include "sim/check/kv_model.h"
 #include "sim/judges/allowances.h"
 #include "sim/judges/service_judge.h"
 

@@ -6,10 +6,10 @@
  * the start again. A member does not store a renewal within TN_KV_GRACE_NS of the previous one. To
  * make up for that, the leader expires each lease TN_KV_GRACE_NS late. The member's and the
  * leader's clocks may drift apart, so that delay may fall slightly short. */
-#include "base/feature_level.h"
-#include "service/etcd_note.h"
+#include "common/node_base/feature_level.h"
+#include "node/etcd/etcd_note.h"
 #include "sim/judges/service_judge_internal.h"
-#include "wire/frame.h"
+#include "paxos/wire/frame.h"
 
 #define MILLION 1000000U
 

@@ -9,10 +9,10 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "base/assert.h"
-#include "etcd/operator_messages.h"
-#include "etcd/protobuf.h"
-#include "kv/kv_internal.h"
+#include "common/base/assert.h"
+#include "server/etcd/operator_messages.h"
+#include "server/etcd/protobuf.h"
+#include "server/kv/kv_internal.h"
 #include "sim/judges/service_judge_internal.h"
 
 #define CODE_DEADLINE_EXCEEDED 4U

@@ -2,7 +2,7 @@
  *
  * The model goes back to the last state that the survivor had as committed. The commands that the
  * survivor keeps beyond that are executed like new ones. log_judge.h checks which these may be. */
-#include "base/recoveries.h"
+#include "common/node_base/recoveries.h"
 #include "sim/judges/service_judge_internal.h"
 #include "sim/world/world_date.h"
 

@@ -2,8 +2,8 @@
  *
  * A member decides by its own state, which may lag. So it may accept a request that fits in any
  * state since the call reached it. It may refuse only by a state in the call's window. */
-#include "base/feature_level.h"
-#include "etcd/operator_messages.h"
+#include "common/node_base/feature_level.h"
+#include "server/etcd/operator_messages.h"
 #include "sim/judges/service_judge_internal.h"
 
 /* The default limit of a user's leases is the store's size divided by this. */

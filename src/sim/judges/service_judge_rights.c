@@ -3,12 +3,12 @@
  * tn__judged_state model them. */
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/bytes.h"
-#include "base/feature_level.h"
-#include "kv/kv_secret.h"
-#include "service/etcd_internal.h"
-#include "kv/kv_certificates.h"
+#include "common/base/assert.h"
+#include "common/base/bytes.h"
+#include "common/node_base/feature_level.h"
+#include "server/kv/kv_secret.h"
+#include "server/service/etcd_internal.h"
+#include "server/kv/kv_certificates.h"
 #include "sim/judges/service_judge_internal.h"
 
 static bool is_user(struct tn__span name)

@@ -1,10 +1,10 @@
 /* Checks the watchers of the simulated etcd server. Each watcher is checked separately, from its
  * start revision. A client that has received a response with revision R resumes its watch at R + 1.
  * That loses no event, because each event up to R must be in that response or in an earlier one
- * (rule "bookmarkable" in check/watch_judge.h). */
+ * (rule "bookmarkable" in sim/check/watch_judge.h). */
 #include <stdlib.h>
 
-#include "check/watch_judge.h"
+#include "sim/check/watch_judge.h"
 #include "sim/judges/service_judge_internal.h"
 
 /* The period of the service's timer. A watch progress notification is sent at the first tick after

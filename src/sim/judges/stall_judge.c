@@ -1,10 +1,10 @@
 /* See stall_judge.h. */
 #include "sim/judges/stall_judge.h"
 
-#include "base/feature_level.h"
-#include "base/numbers.h"
-#include "base/random.h"
-#include "lease/quorum.h"
+#include "common/node_base/feature_level.h"
+#include "common/base/numbers.h"
+#include "common/base/random.h"
+#include "paxos/lease/quorum.h"
 
 #define STUTTERS 4U
 #define STALLS 6U

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "replica/members/placement_list.h"
+#include "node/replica/members/placement_list.h"
 #include "sim/judges/log_judge_internal.h"
 
 struct tn__step_judge {

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/numbers.h"
+#include "common/base/assert.h"
+#include "common/base/numbers.h"
 #include "sim/judges/log_judge_internal.h"
 
 #define IDS_MAX 32U

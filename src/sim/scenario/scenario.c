@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
+#include "common/base/assert.h"
 #include "sim/scenario/scenario_internal.h"
 
 #define STEPS_MAX 10000U /* of the word steps= */

@@ -3,7 +3,7 @@
  * The player runs the commands of a file in a simulated world (world.h), where nothing happens
  * without a command, and writes the file anew with the result of each command. A test compares the
  * two texts. An author reads the difference and keeps the new one. On the way the same events are
- * recorded as a space-time diagram (check/sequence_svg.h), and every step is judged
+ * recorded as a space-time diagram (sim/check/sequence_svg.h), and every step is judged
  * (sim/judges/lease_judge.h). Deterministic: the same file gives the same bytes everywhere.
  *
  * A story is also divided into steps, each with one sentence. The playground shows them: it is this
@@ -11,8 +11,8 @@
 #ifndef TN_SIM_SCENARIO_H
 #define TN_SIM_SCENARIO_H
 
-#include "check/growing_text.h"
-#include "check/sequence_svg.h"
+#include "sim/check/growing_text.h"
+#include "sim/check/sequence_svg.h"
 
 /* Bounds of a file; what is beyond is an error of the story. */
 #define TN_SCENARIO_BYTES_MAX (1U << 20)

@@ -4,8 +4,8 @@
 
 #include <tenure/error.h>
 
-#include "lease/lease_voters.h"
-#include "lease/lease_locks.h"
+#include "paxos/lease/lease_voters.h"
+#include "paxos/lease/lease_locks.h"
 #include "sim/scenario/scenario_internal.h"
 
 #define PROPOSED_AT_ONCE_MAX 16U

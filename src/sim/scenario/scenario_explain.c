@@ -12,11 +12,11 @@
 
 #include <tenure/error.h>
 
-#include "base/numbers.h"
-#include "check/growing_array.h"
-#include "lease/lease_machine.h"
-#include "log/log_machine.h"
-#include "lease/lease_locks.h"
+#include "common/base/numbers.h"
+#include "sim/check/growing_array.h"
+#include "paxos/lease/lease_machine.h"
+#include "paxos/log/log_machine.h"
+#include "paxos/lease/lease_locks.h"
 #include "sim/scenario/scenario_internal.h"
 
 /* ---- Steps ----------------------------------------------------------------------------------- */

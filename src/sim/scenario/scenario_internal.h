@@ -14,7 +14,7 @@
 #ifndef TN_SIM_SCENARIO_INTERNAL_H
 #define TN_SIM_SCENARIO_INTERNAL_H
 
-#include "lease/lease_acceptor.h"
+#include "paxos/lease/lease_acceptor.h"
 #include "sim/judges/lease_judge.h"
 #include "sim/judges/log_judge.h"
 #include "sim/scenario/scenario.h"

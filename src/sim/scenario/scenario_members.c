@@ -4,9 +4,9 @@
 
 #include <tenure/error.h>
 
-#include "replica/members/obstacle_text.h"
-#include "replica/members/replica_placements.h"
-#include "replica/members/replica_seen.h"
+#include "node/replica/members/obstacle_text.h"
+#include "node/replica/members/replica_placements.h"
+#include "node/replica/members/replica_seen.h"
 #include "sim/scenario/scenario_internal.h"
 
 #define POLL_NS (50 * TN_MILLISECOND)

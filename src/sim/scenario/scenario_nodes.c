@@ -4,7 +4,7 @@
 
 #include <tenure/error.h>
 
-#include "base/assert.h"
+#include "common/base/assert.h"
 #include "sim/scenario/scenario_internal.h"
 
 #define TENURE_NS (10 * TN_SECOND)

@@ -3,8 +3,8 @@
  * steps, so the playground does not show them. */
 #include <string.h>
 
-#include "lease/lease_machine.h"
-#include "log/log_machine.h"
+#include "paxos/lease/lease_machine.h"
+#include "paxos/log/log_machine.h"
 #include "sim/scenario/scenario_internal.h"
 
 #define FOUND_MAX 3U /* uncommitted values that get a note each */

@@ -7,8 +7,8 @@
 
 #include <tenure/error.h>
 
-#include "base/assert.h"
-#include "lease/lease_locks.h"
+#include "common/base/assert.h"
+#include "paxos/lease/lease_locks.h"
 #include "sim/scenario/scenario_internal.h"
 
 /* ---- Lines ----------------------------------------------------------------------------------- */

@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/bytes.h"
-#include "replica/apply/payload.h"
-#include "lease/lease_locks.h"
+#include "common/base/bytes.h"
+#include "node/replica/apply/payload.h"
+#include "paxos/lease/lease_locks.h"
 #include "sim/scenario/scenario_internal.h"
 
 #define LISTED_MAX 4U /* entries that are named one by one */

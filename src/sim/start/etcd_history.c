@@ -1,9 +1,9 @@
 /* See etcd_history.h. */
 #include "sim/start/etcd_history.h"
 
-#include "base/assert.h"
-#include "base/numbers.h"
-#include "base/random.h"
+#include "common/base/assert.h"
+#include "common/base/numbers.h"
+#include "common/base/random.h"
 
 #define TERM_ENTRIES_MAX 6U
 

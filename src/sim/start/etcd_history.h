@@ -8,7 +8,7 @@
 
 #include <tenure/types.h>
 
-#include "start/takeover_rule.h"
+#include "server/takeover/takeover_rule.h"
 
 #define TN_HISTORY_VOTERS_MAX 5U
 #define TN_HISTORY_ENTRIES_MAX 128U

@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/random.h"
-#include "lease/quorum.h"
-#include "start/founding.h"
+#include "common/base/assert.h"
+#include "common/base/random.h"
+#include "paxos/lease/quorum.h"
+#include "node/start/founding.h"
 
 #define FAULTY_STEPS_MAX 1200U
 #define CALM_STEPS_MAX 20000U

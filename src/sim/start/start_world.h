@@ -1,9 +1,9 @@
 /*
- * A separate simulation of node startup (start/start.h): three machines with simulated disks, which
- * are all set up with `--join` or all with `--peers`. It runs the real code for startup, the node
- * file (a member's identity on disk), the handshake and the rules of membership. A simple model
- * replaces the replicated log: a member with the newest member list can commit the next list while
- * it is connected to a majority of the voters.
+ * A separate simulation of node startup (node/start/start.h): three machines with simulated disks,
+ * which are all set up with `--join` or all with `--peers`. It runs the real code for startup, the
+ * node file (a member's identity on disk), the handshake and the rules of membership. A simple
+ * model replaces the replicated log: a member with the newest member list can commit the next list
+ * while it is connected to a majority of the voters.
  *
  * Machines crash, also within a write. Links are cut, and connections break. On any machine and at
  * any time, the simulated operator runs `init`, `restore` (from a backup) or `recover` (which makes
@@ -23,7 +23,7 @@
 #ifndef TN_SIM_START_WORLD_H
 #define TN_SIM_START_WORLD_H
 
-#include "base/text.h"
+#include "common/base/text.h"
 
 /* Counts of events, summed over all simulation runs. */
 struct tn__start_counts {

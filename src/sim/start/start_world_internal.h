@@ -4,10 +4,10 @@
 #ifndef TN_SIM_START_WORLD_INTERNAL_H
 #define TN_SIM_START_WORLD_INTERNAL_H
 
-#include "replica/peers/greeting.h"
+#include "node/replica/peers/greeting.h"
 #include "sim/world/sim_disk.h"
 #include "sim/start/start_world.h"
-#include "start/start.h"
+#include "node/start/start.h"
 
 #define TN_START_MACHINES 3U
 #define TN_START_CLUSTERS_MAX 256U

@@ -4,10 +4,10 @@
 
 #include <string.h>
 
-#include "base/assert.h"
-#include "lease/quorum.h"
-#include "replica/members/planner_dry_run.h"
-#include "replica/members/membership.h"
+#include "common/base/assert.h"
+#include "paxos/lease/quorum.h"
+#include "node/replica/members/planner_dry_run.h"
+#include "node/replica/members/membership.h"
 
 static bool are_of_one_cluster(const struct tn__roster *a, const struct tn__roster *b)
 {

@@ -4,9 +4,9 @@
 
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/crc32c.h"
-#include "base/random.h"
+#include "common/base/assert.h"
+#include "common/node_base/crc32c.h"
+#include "common/base/random.h"
 #include "sim/world/world_internal.h"
 
 #define TARGETS (TN_START_MACHINES - 1)

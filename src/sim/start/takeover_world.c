@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/bytes.h"
-#include "base/random.h"
-#include "start/takeover.h"
+#include "common/base/assert.h"
+#include "common/base/bytes.h"
+#include "common/base/random.h"
+#include "server/takeover/takeover.h"
 #include "sim/start/etcd_history.h"
 
 #define VOTERS TN_HISTORY_VOTERS_MAX

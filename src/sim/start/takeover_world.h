@@ -1,8 +1,8 @@
 /* A separate simulation of the takeover, which migrates a stopped etcd cluster to tenure
- * (start/takeover.h). Each of one to five voters has generated etcd files (etcd_history.h), a disk,
- * and a process. The migration is a two-phase commit. First, each voter stores the migration's id
- * on disk. Then each voter commits by creating a file that keeps etcd from starting. A voter with
- * that file is *fenced*.
+ * (server/takeover/takeover.h). Each of one to five voters has generated etcd files
+ * (etcd_history.h), a disk, and a process. The migration is a two-phase commit. First, each voter
+ * stores the migration's id on disk. Then each voter commits by creating a file that keeps etcd
+ * from starting. A voter with that file is *fenced*.
  *
  * Processes crash between any two writes. Connections break and lose messages, and messages arrive
  * twice. The operator switches back to etcd. If a voter refuses to migrate, the operator follows
@@ -19,7 +19,7 @@
 #ifndef TN_SIM_TAKEOVER_WORLD_H
 #define TN_SIM_TAKEOVER_WORLD_H
 
-#include "base/text.h"
+#include "common/base/text.h"
 
 /* Counts of events, summed over all simulation runs. */
 struct tn__takeover_counts {

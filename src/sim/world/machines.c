@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
+#include "common/base/assert.h"
 #include "sim/world/world_internal.h"
 
 /* ---- Memory ----------------------------------------------------------------------------------

@@ -7,8 +7,8 @@
 
 #include <tenure/error.h>
 
-#include "base/assert.h"
-#include "base/random.h"
+#include "common/base/assert.h"
+#include "common/base/random.h"
 #include "sim/world/sim_disk_files.h"
 
 #define OPEN_MAX 64U

@@ -1,4 +1,5 @@
-/* A disk that does all that a real one may do: the table of store/file.h over memory, with faults.
+/* A disk that does all that a real one may do: the table of common/node_base/file.h over memory,
+ * with faults.
  *
  * One disk is one data directory's file system. Each file has two states: what a reader sees (the
  * page cache) and what is on the platter. A write changes the first and is queued for the second;
@@ -16,7 +17,7 @@
 #ifndef TN_SIM_SIM_DISK_H
 #define TN_SIM_SIM_DISK_H
 
-#include "store/file.h"
+#include "common/node_base/file.h"
 
 struct tn__sim_disk; /* Opaque. */
 

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/random.h"
-#include "check/growing_array.h"
+#include "common/base/assert.h"
+#include "common/base/random.h"
+#include "sim/check/growing_array.h"
 
 #define TEAR_BYTES 8U
 

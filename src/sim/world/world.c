@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "check/growing_array.h"
+#include "common/base/assert.h"
+#include "sim/check/growing_array.h"
 #include "sim/world/world_internal.h"
 
 #define BEGIN_NS TN_SECOND

@@ -37,18 +37,18 @@
 #include <tenure/lease.h>
 #include <tenure/log.h>
 
-#include "base/arena.h"
-#include "base/group_keys.h"
-#include "log/log_check.h"
-#include "replica/peers/greeting.h"
-#include "replica/replica.h"
-#include "service/etcd_witness.h"
-#include "sim/rare_states.h"
+#include "common/node_base/arena.h"
+#include "common/node_base/group_keys.h"
+#include "paxos/log/log_check.h"
+#include "node/replica/peers/greeting.h"
+#include "node/replica/replica.h"
+#include "node/etcd/etcd_witness.h"
+#include "sim/simulation/rare_states.h"
 #include "sim/world/conditions.h"
 #include "sim/world/machines.h"
 #include "sim/world/sim_disk.h"
-#include "store/node_file.h"
-#include "store/wal.h"
+#include "paxos/disk/node_file.h"
+#include "paxos/disk/wal.h"
 
 #define TN_WORLD_NODES_MAX 7U /* with groups; else TN_MEMBERS_MAX */
 
@@ -252,7 +252,7 @@ enum tn__sight_kind {
     TN_SIGHT_GROUP_WAITS,  /* obstacle, or none; group */
     TN_SIGHT_OBSTACLE,     /* obstacle of a refusal or a time-out; order, unless a node joins */
     TN_SIGHT_FOUNDED_ANEW, /* group: the process is the first that knows this key */
-    TN_SIGHT_LOCK_NOTE,    /* note: one of locks/lease_forward.h arrives; word: its sender's id */
+    TN_SIGHT_LOCK_NOTE,    /* note: one of lease_forward.h arrives; word: its sender's id */
     TN_SIGHT_FAULT,        /* text: a lasting or imposed fault of the process begins or ends */
     /* G4: a new cluster begins from the directory of the process, while all processes are down.
      * roster: that of the new cluster; origins: what the directory has, by group;
@@ -474,7 +474,7 @@ struct tn__world_process {
     struct tn__world_group groups[TN_WORLD_GROUPS_MAX];
     uint64_t dropped_while_full[TN_WORLD_GROUPS_MAX]; /* K1: below this slot no record is owed */
     struct tn__etcd_witness witness;                  /* X7 */
-    struct tn__crash_notes notes; /* for its reporter, which outlives it (replica/peers/crash.h) */
+    struct tn__crash_notes notes; /* for its reporter, which outlives it (crash.h) */
     struct tn__memory memory;     /* of payloads */
     uint32_t blocks;              /* of it, not freed yet */
     uint32_t lease_event;         /* of this turn: enum tn_event_kind; 0: none */
@@ -585,7 +585,7 @@ void tn__world_wake_uncounted(struct tn__world *world, tn_time at, tn__happening
 bool tn__world_step(struct tn__world *world, tn_time until);
 void tn__world_run(struct tn__world *world, tn_time until);
 /* All invariants of all machines that are up: aborts with the one that is violated. After each turn
- * those are checked that the turn may have changed (log/log_check.h). */
+ * those are checked that the turn may have changed (paxos/log/log_check.h). */
 void tn__world_check(struct tn__world *world);
 
 /* ---- Processes ------------------------------------------------------------------------------- */

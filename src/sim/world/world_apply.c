@@ -9,9 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/bytes.h"
-#include "replica/durable/foreign_state.h"
+#include "common/base/assert.h"
+#include "common/base/bytes.h"
+#include "node/replica/durable/foreign_state.h"
 #include "sim/world/world_digests.h"
 #include "sim/world/world_internal.h"
 

@@ -1,13 +1,13 @@
-/* The judge of the node's budget for committed values (replica/value_budget.h). It adds up the
+/* The judge of the node's budget for committed values (node/replica/value_budget.h). It adds up the
  * values that the groups hold, and does not use the replica's own accounts.
  *
  *   budget.ring  The durable values in all rings take at most half of the budget.
  *   budget.exec  So do the values in all executors' queues, without the largest of each. */
 #include <inttypes.h>
 
-#include "base/numbers.h"
-#include "log/log_check.h"
-#include "log/log_share.h"
+#include "common/base/numbers.h"
+#include "paxos/log/log_check.h"
+#include "paxos/log/log_share.h"
 #include "sim/world/world_internal.h"
 
 static uint64_t queued_bytes_but_largest(const struct tn__executor *executor)

@@ -2,9 +2,9 @@
  * replica decides what becomes of them. */
 #include <string.h>
 
-#include "base/assert.h"
-#include "replica/durable/repair.h"
-#include "replica/members/replica_deletions.h"
+#include "common/base/assert.h"
+#include "node/replica/durable/repair.h"
+#include "node/replica/members/replica_deletions.h"
 #include "sim/world/world_internal.h"
 
 struct sim_call {

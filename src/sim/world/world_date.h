@@ -3,7 +3,7 @@
 #define TN_SIM_WORLD_DATE_H
 
 #include "sim/world/world.h"
-#include "store/recovery_ceiling.h"
+#include "paxos/disk/recovery_ceiling.h"
 
 #define TN_WORLD_FIRST_DATE_NS (1800000000 * TN_SECOND) /* since 1970, when the world begins */
 

@@ -1,9 +1,9 @@
 /* See world_digests.h. */
 #include "sim/world/world_digests.h"
 
-#include "base/crc32c.h"
-#include "base/random.h"
-#include "kv/kv_internal.h"
+#include "common/node_base/crc32c.h"
+#include "common/base/random.h"
+#include "server/kv/kv_internal.h"
 #include "sim/world/world_service.h"
 
 /* Pinned registers take one step for each word. The high half of `*digest` counts the steps. */

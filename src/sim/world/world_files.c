@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/assert.h"
+#include "common/base/assert.h"
 #include "sim/world/world_internal.h"
 
 /* The file is padded with a varying number of zeros, so that it is sent in one piece or in

@@ -3,7 +3,7 @@
  *
  * A frame needs a connection, and a connection needs a greeting. So the first frame between two
  * runs, and each connection that the world makes, has the two exchange HELLO and REFUSAL frames:
- * real bytes, through the codec of wire/handshake.h, decided by greeting.h at both sides.
+ * real bytes, through the codec of paxos/wire/handshake.h, decided by greeting.h at both sides.
  * That takes no time. No greeting crosses a cut link.
  *
  *     start --> stranger --connect / first frame--> accepted by both --> connected
@@ -17,15 +17,15 @@
  * real connection does that, and the machines must bear it (fault.N4, fault.N12). */
 #include <string.h>
 
-#include "base/assert.h"
-#include "replica/peers/replica_delays.h"
-#include "replica/peers/replica_links.h"
+#include "common/base/assert.h"
+#include "node/replica/peers/replica_delays.h"
+#include "node/replica/peers/replica_links.h"
 #include "sim/world/world_internal.h"
-#include "wire/codec.h"
-#include "wire/log_codec.h"
-#include "replica/readiness.h"
+#include "paxos/wire/codec.h"
+#include "paxos/wire/log_codec.h"
+#include "node/replica/readiness.h"
 
-#define VERSION_OFFSET 4U /* in a frame (wire/frame.h) */
+#define VERSION_OFFSET 4U /* in a frame (paxos/wire/frame.h) */
 #define KIND_OFFSET 5U
 
 /* ---- The frames in flight -------------------------------------------------------------------- */
@@ -323,7 +323,7 @@ bool tn__world_greet(struct tn__world *world, uint32_t index, uint32_t other)
         return false;
     }
     /* The higher id dials. If it does not know the other one, that one dials, as it has waited
-     * in vain (net/peers.h). */
+     * in vain (node/net/peers.h). */
     if (dials->id > dialled->id ? index_of(dials, dialled) == TN_HELLO_NO_MEMBER
                                 : index_of(dialled, dials) != TN_HELLO_NO_MEMBER) {
         struct tn__world_process *process = dials;

@@ -17,8 +17,8 @@
 #ifndef TN_SIM_WORLD_INTERNAL_H
 #define TN_SIM_WORLD_INTERNAL_H
 
-#include "base/random.h"
-#include "replica/durable/opening.h"
+#include "common/base/random.h"
+#include "node/replica/durable/opening.h"
 #include "sim/world/world.h"
 
 /* ---- machines.c ------------------------------------------------------------------------------ */
@@ -144,7 +144,7 @@ int tn__sim_store_open_group(struct tn__world_group *group);
 void tn__sim_store_close(struct tn__world_process *process);
 void tn__sim_store_append(struct tn__world_process *process, const struct tn_log_record *record,
                           const struct tn_log_entry *entries);
-/* Begin what is to be done to the log next (replica/durable/log_writer.h). */
+/* Begin what is to be done to the log next (node/replica/durable/log_writer.h). */
 void tn__sim_store_go_on(struct tn__world_process *process);
 void tn__sim_store_finish(struct tn__world_process *process);
 /* The process crashes in the midst of it. */

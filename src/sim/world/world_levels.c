@@ -1,4 +1,5 @@
-/* Feature levels (cluster versions, replica/peers/levels.h) in the simulation, and their checks.
+/* Feature levels (cluster versions, node/replica/peers/levels.h) in the simulation, and their
+ * checks.
  *
  * Each run of a process simulates a build that supports the levels up to process->level_known. The
  * replica, the handshake and the encoding of network messages behave as in that build.
@@ -12,7 +13,7 @@
  *     uses that level (inv.U1);
  *   - the level rises only after all members have run the newest build at the same time (inv.U2);
  *   - each network message has a protocol version that both ends support. */
-#include "base/assert.h"
+#include "common/base/assert.h"
 #include "sim/world/world_internal.h"
 
 /* ---- Starts ---------------------------------------------------------------------------------- */

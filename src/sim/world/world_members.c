@@ -11,10 +11,10 @@
  * that has a newer list. */
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/crc32c.h"
-#include "replica/members/replica_placements.h"
-#include "replica/members/replica_seen.h"
+#include "common/base/assert.h"
+#include "common/node_base/crc32c.h"
+#include "node/replica/members/replica_placements.h"
+#include "node/replica/members/replica_seen.h"
 #include "sim/world/world_internal.h"
 
 bool tn__world_is_outside(const struct tn__world *world, uint32_t process, uint32_t group)

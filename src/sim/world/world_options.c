@@ -7,8 +7,8 @@
  * began at feature level (cluster version) 3 or higher, where the log always gets one. */
 #include <stdlib.h>
 
-#include "base/assert.h"
-#include "log/log_enlarge.h"
+#include "common/base/assert.h"
+#include "paxos/log/log_enlarge.h"
 #include "sim/world/world_internal.h"
 
 static bool has_record(const struct tn__recovery_group *found, const struct tn__system_state *state)

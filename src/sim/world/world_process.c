@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "locks/lease_forward_note.h"
-#include "replica/peers/replica_delays.h"
+#include "common/base/assert.h"
+#include "node/locks/lease_forward_note.h"
+#include "node/replica/peers/replica_delays.h"
 #include "sim/world/world_internal.h"
 #include "sim/world/world_service.h"
 

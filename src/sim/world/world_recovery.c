@@ -8,16 +8,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/bytes.h"
-#include "check/growing_array.h"
-#include "replica/durable/prefix_scan.h"
+#include "common/base/assert.h"
+#include "common/base/bytes.h"
+#include "sim/check/growing_array.h"
+#include "node/replica/durable/prefix_scan.h"
 #include "sim/world/world_date.h"
 #include "sim/world/world_internal.h"
-#include "start/founding.h"
-#include "start/restored_group.h"
-#include "store/machine_files.h"
-#include "store/recovery_ceiling.h"
+#include "node/start/founding.h"
+#include "node/start/restored_group.h"
+#include "paxos/disk/machine_files.h"
+#include "paxos/disk/recovery_ceiling.h"
 
 /* ---- What a directory has -------------------------------------------------------------------- */
 

@@ -1,5 +1,5 @@
 /* Connects the etcd service to a simulated process: see world_service.h. In a real node,
- * api/v3/etcd_host.h does this.
+ * server/api/v3/etcd_host.h does this.
  *
  * An *errand* is an asynchronous task that the service waits for: one attempt of a proposal or
  * read, or the hashing of a password. When the replica reports the outcome of an attempt, the
@@ -10,12 +10,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/bytes.h"
-#include "base/numbers.h"
-#include "kv/kv_internal.h"
+#include "common/base/assert.h"
+#include "common/base/bytes.h"
+#include "common/base/numbers.h"
+#include "server/kv/kv_internal.h"
 #include "sim/world/world_internal.h"
-#include "replica/replica_view.h"
+#include "node/replica/replica_view.h"
 
 /* The longest simulated delay of a result from another thread to the event loop. */
 #define ERRAND_NS_MAX (100 * TN_MICROSECOND)

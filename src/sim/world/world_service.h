@@ -1,10 +1,10 @@
 /* The etcd server in the simulation (options.store), and the transport between it and its clients.
  *
- * Each simulated process runs the production code of the service (service/service.h) and of the
- * key-value store. The store is the state machine of the first replicated log (group 0). Service
- * and store read the process's own clock. The simulator schedules each process's work as jobs, and
- * one job, TN_JOB_SERVE, delivers all events to the service. So no event is delivered while the
- * process is paused, or after it has ended.
+ * Each simulated process runs the production code of the service (server/service/service.h) and of
+ * the key-value store. The store is the state machine of the first replicated log (group 0).
+ * Service and store read the process's own clock. The simulator schedules each process's work as
+ * jobs, and one job, TN_JOB_SERVE, delivers all events to the service. So no event is delivered
+ * while the process is paused, or after it has ended.
  *
  *     client --tn__world_stream_send()--> delay --> transport --> service --> replica
  *     client <-- its callback take() <-- delay <-- send buffer <-- service
@@ -21,7 +21,7 @@
 #ifndef TN_SIM_WORLD_SERVICE_H
 #define TN_SIM_WORLD_SERVICE_H
 
-#include "service/etcd_call.h"
+#include "server/service/etcd_call.h"
 #include "sim/world/world.h"
 
 /* ---- Streams --------------------------------------------------------------------------------- */

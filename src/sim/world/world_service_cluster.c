@@ -2,9 +2,9 @@
  * addresses, membership changes, leader transfers, health and backups. */
 #include "sim/world/world_service.h"
 
-#include "base/assert.h"
-#include "etcd/probes.h"
-#include "kv/kv_snapshot.h"
+#include "common/base/assert.h"
+#include "server/etcd/probes.h"
+#include "server/kv/kv_snapshot.h"
 #include "sim/world/world_internal.h"
 
 static struct tn__world_process *process_of(void *context)

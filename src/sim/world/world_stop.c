@@ -1,4 +1,4 @@
-/* The orderly stop of a process, by the same calls as in the runtime (replica/replica_stop.h).
+/* The orderly stop of a process, by the same calls as in the runtime (node/replica/replica_stop.h).
  *
  *   RUNS --tn__world_stop()--> STOPS --tn__world_close()--> CLOSES
  *     '----------------------tn__world_close()---------------^
@@ -6,8 +6,8 @@
  * The process ends after the first turn at whose end its replica has stopped, and its program's
  * leases are gone. The frames that it has sent still arrive. Its stage is STOPPED until the
  * next start. */
-#include "lease/lease_view.h"
-#include "replica/replica_stop.h"
+#include "paxos/lease/lease_view.h"
+#include "node/replica/replica_stop.h"
 #include "sim/world/world_internal.h"
 
 /* The one-letter names of the programs' own leases. */

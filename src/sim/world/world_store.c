@@ -7,11 +7,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "check/growing_array.h"
-#include "replica/durable/leftovers.h"
-#include "replica/durable/prefix_cut.h"
-#include "replica/durable/repair.h"
+#include "common/base/assert.h"
+#include "sim/check/growing_array.h"
+#include "node/replica/durable/leftovers.h"
+#include "node/replica/durable/prefix_cut.h"
+#include "node/replica/durable/repair.h"
 #include "sim/judges/allowances.h"
 #include "sim/world/world_internal.h"
 

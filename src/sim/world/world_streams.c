@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/numbers.h"
-#include "etcd/protobuf.h"
+#include "common/base/assert.h"
+#include "common/base/numbers.h"
+#include "server/etcd/protobuf.h"
 #include "sim/world/world_internal.h"
 #include "sim/world/world_service.h"
 

@@ -1,6 +1,6 @@
-/* Lease durations in the simulator (lease/lease_times.h): those that a process is configured with,
- * and those that it writes to disk. */
-#include "base/assert.h"
+/* Lease durations in the simulator (paxos/lease/lease_times.h): those that a process is configured
+ * with, and those that it writes to disk. */
+#include "common/base/assert.h"
 #include "sim/world/world_internal.h"
 
 /* A simulated coarse clock advances in ticks of at most this length. A lease starts on a tick, and

@@ -3,8 +3,8 @@
  * called `looks`: one unit is about one visited key. See world_service.h. */
 #include "sim/world/world_service.h"
 
-#include "base/assert.h"
-#include "kv/kv_internal.h"
+#include "common/base/assert.h"
+#include "server/kv/kv_internal.h"
 
 /* A long request runs in steps, each with a work budget. A step may exceed its budget by this many
  * units. This allows for work that a step can't interrupt: a search in the store's key tree, or one

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
+#include "common/base/assert.h"
 #include "cmd/sim/simulate_search.h"
 
 /* A mutant may break what the code asserts: that is a finding as well, without a trace. */

@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/sizes.h"
-#include "flags/node_flags.h"
+#include "common/base/assert.h"
+#include "common/node_base/sizes.h"
+#include "node/flags/node_flags.h"
 
 void tn__assert_failed(const char *expression, const char *file, int line)
 {

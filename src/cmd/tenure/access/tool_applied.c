@@ -5,8 +5,8 @@
 
 #include <time.h>
 
-#include "os/clock.h"
-#include "os/journal.h"
+#include "common/os/clock.h"
+#include "common/os/journal.h"
 
 #define WAIT_NS (3 * TN_SECOND)
 #define POLL_NS (20 * TN_MILLISECOND)

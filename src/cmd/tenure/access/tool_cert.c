@@ -11,15 +11,15 @@
 #include <openssl/pem.h>
 #include <openssl/pkcs12.h>
 
-#include "base/base64.h"
+#include "common/base/base64.h"
 #include "client/calls/unit_settings.h"
 #include "client/http/key_files.h"
 #include "cmd/tenure/access/tool_files.h"
 #include "cmd/tenure/access/tool_records.h"
 #include "cmd/tenure/access/tool_replaced.h"
 #include "cmd/tenure/access/tool_rights.h"
-#include "net/derived.h"
-#include "os/process.h"
+#include "common/net/derived.h"
+#include "common/os/process.h"
 
 /* No file of a member has one of these names, so --out may be any directory. */
 #define CA_NAME "cluster-ca.pem"

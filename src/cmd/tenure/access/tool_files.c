@@ -11,9 +11,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "os/entropy.h"
-#include "os/file_owner.h"
-#include "os/process.h"
+#include "common/os/entropy.h"
+#include "common/node_os/file_owner.h"
+#include "common/os/process.h"
 
 bool tn__tool_make_secret(const struct tn__tool *tool, char *text, size_t digits)
 {

@@ -8,15 +8,15 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/feature_level.h"
-#include "base/plain.h"
+#include "common/node_base/feature_level.h"
+#include "common/base/plain.h"
 #include "cmd/tenure/access/tool_applied.h"
 #include "cmd/tenure/access/tool_rights.h"
 #include "cmd/tenure/calls/tool_store.h"
-#include "kv/kv_certificates.h"
-#include "os/clock.h"
-#include "os/entropy.h"
-#include "os/journal.h"
+#include "server/kv/kv_certificates.h"
+#include "common/os/clock.h"
+#include "common/os/entropy.h"
+#include "common/os/journal.h"
 
 /* Stands for all certificates of a user that have no id. */
 #define WITHOUT_ID "without-id"

@@ -1,10 +1,10 @@
-/* The store's records of certificates (kv/kv_certificates.h): the part of `tenure cert` that adds,
- * lists and revokes them. Each function returns the command's status. */
+/* The store's records of certificates (server/kv/kv_certificates.h): the part of `tenure cert` that
+ * adds, lists and revokes them. Each function returns the command's status. */
 #ifndef TN_CMD_TOOL_RECORDS_H
 #define TN_CMD_TOOL_RECORDS_H
 
 #include "cmd/tenure/tool.h"
-#include "net/derived.h"
+#include "common/net/derived.h"
 
 /* Check --label and --valid-for, and find the certificate's end. */
 int tn__records_prepare(struct tn__tool *tool, struct tn__derived_terms *terms);

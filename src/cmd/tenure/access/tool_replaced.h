@@ -2,7 +2,7 @@
 #ifndef TN_CMD_TOOL_REPLACED_H
 #define TN_CMD_TOOL_REPLACED_H
 
-#include "net/derived.h"
+#include "common/net/derived.h"
 
 struct tn__replaced {
     char user[TN_DERIVED_NAME_MAX + 1]; /* "": the file has no derived certificate of a client */

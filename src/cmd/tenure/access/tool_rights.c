@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "cmd/tenure/calls/tool_store.h"
-#include "net/derived.h"
+#include "common/net/derived.h"
 
 /* A sequence of requests. After one has failed, the others are not sent. */
 struct requests {

@@ -22,14 +22,14 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-#include "base/assert.h"
-#include "base/histogram.h"
+#include "common/base/assert.h"
+#include "common/node_base/histogram.h"
 #include "cmd/tenure/bench/tool_bench.h"
 #include "cmd/tenure/calls/tool_grpc.h"
 #include "cmd/tenure/calls/tool_store.h"
-#include "etcd/messages.h"
-#include "os/clock.h"
-#include "os/thread.h"
+#include "server/etcd/messages.h"
+#include "common/os/clock.h"
+#include "common/os/thread.h"
 
 #define KEYS_PREFIX TN_BENCH_PREFIX
 #define KEYS_COUNT 100U

@@ -24,16 +24,16 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-#include "base/assert.h"
-#include "base/histogram.h"
-#include "base/numbers.h"
-#include "base/random.h"
+#include "common/base/assert.h"
+#include "common/node_base/histogram.h"
+#include "common/base/numbers.h"
+#include "common/base/random.h"
 #include "cmd/tenure/bench/tool_bench.h"
 #include "cmd/tenure/calls/tool_grpc.h"
 #include "cmd/tenure/calls/tool_store.h"
-#include "etcd/messages.h"
-#include "os/clock.h"
-#include "os/thread.h"
+#include "server/etcd/messages.h"
+#include "common/os/clock.h"
+#include "common/os/thread.h"
 
 #define OBJECT_KEY_BYTES 64U
 #define OBJECT_BYTES_MAX 2048U

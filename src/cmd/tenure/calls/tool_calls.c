@@ -8,7 +8,7 @@
 
 #include "client/http/password_warning.h"
 #include "cmd/tenure/access/tool_auth.h"
-#include "os/journal.h"
+#include "common/os/journal.h"
 
 static void print_warning(const char *text, void *data)
 {

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "etcd/protobuf.h"
-#include "http/grpc.h"
+#include "common/base/assert.h"
+#include "server/etcd/protobuf.h"
+#include "server/http/grpc.h"
 
 /* ---- Memory ---------------------------------------------------------------------------------- */
 

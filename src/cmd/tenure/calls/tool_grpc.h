@@ -9,10 +9,10 @@
 
 #include <nghttp2/nghttp2.h>
 
-#include "base/arena.h"
-#include "base/buffer.h"
+#include "common/node_base/arena.h"
+#include "common/base/buffer.h"
 #include "client/http/client_http.h"
-#include "etcd/types.h"
+#include "server/etcd/types.h"
 
 extern const struct tn__memory tn__tool_memory;
 

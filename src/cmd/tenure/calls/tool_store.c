@@ -6,9 +6,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/feature_level.h"
+#include "common/node_base/feature_level.h"
 #include "cmd/tenure/calls/tool_waiting.h"
-#include "os/journal.h"
+#include "common/os/journal.h"
 
 /* More than the longest transaction that a server can accept, in base64. */
 #define INPUT_BYTES_MAX (2 * TN_STORE_REQUEST_BYTES_MAX)

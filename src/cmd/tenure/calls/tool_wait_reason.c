@@ -8,7 +8,7 @@
 #include "cmd/tenure/cluster/tool_changes.h"
 #include "cmd/tenure/cluster/tool_show.h"
 #include "cmd/tenure/locks/tool_queue.h"
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 /* For each request after the first. A member takes up to half of it to ask the other members. */
 #define ANSWER_NS TN_SECOND

@@ -12,11 +12,11 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "base/assert.h"
-#include "base/numbers.h"
+#include "common/base/assert.h"
+#include "common/base/numbers.h"
 #include "cmd/tenure/calls/tool_wait_reason.h"
-#include "os/clock.h"
-#include "os/thread.h"
+#include "common/os/clock.h"
+#include "common/os/thread.h"
 
 /* The interval between two searches doubles, as a wait for a lock may last for hours. */
 #define INTERVAL_NS_MIN TN_SECOND

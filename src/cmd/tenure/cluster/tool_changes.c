@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 /* The longest `wait_ms` that the tool sends. A server accepts it. */
 #define WAIT_NS_MAX (60 * TN_SECOND)

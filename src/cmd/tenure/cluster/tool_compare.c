@@ -6,11 +6,11 @@
 
 #include <tenure/error.h>
 
-#include "base/group_keys.h"
+#include "common/node_base/group_keys.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/tool.h"
-#include "node/group/group_name.h"
-#include "os/clock.h"
+#include "node/runtime/group/group_name.h"
+#include "common/os/clock.h"
 
 #define POLL_NS (100 * TN_MILLISECOND)
 

@@ -8,13 +8,13 @@
 #include <tenure/error.h>
 #include <tenure/limits.h>
 
-#include "base/lasting.h"
+#include "common/node_base/lasting.h"
 #include "client/calls/verdict.h"
-#include "cmd/cmd_table.h"
+#include "cmd/common/cmd_table.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/cluster/tool_changes.h"
-#include "node/node_front.h"
-#include "os/clock.h"
+#include "node/runtime/node_front.h"
+#include "common/os/clock.h"
 
 /* The pause before a request is repeated at a busy member. */
 #define REPEAT_NS (50 * TN_MILLISECOND)

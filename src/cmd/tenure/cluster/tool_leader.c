@@ -6,7 +6,7 @@
 #include <tenure/error.h>
 #include <tenure/limits.h>
 
-#include "base/group_keys.h"
+#include "common/node_base/group_keys.h"
 #include "cmd/tenure/locks/tool_holders.h"
 
 /* The groups of the first member that answers. A witness knows no leader's version. NULL after a

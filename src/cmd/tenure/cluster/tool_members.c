@@ -9,15 +9,15 @@
 #include <tenure/error.h>
 #include <tenure/limits.h>
 
-#include "base/feature_level.h"
-#include "base/text.h"
-#include "cmd/cmd_progress.h"
-#include "cmd/cmd_table.h"
+#include "common/node_base/feature_level.h"
+#include "common/base/text.h"
+#include "cmd/common/cmd_progress.h"
+#include "cmd/common/cmd_table.h"
 #include "cmd/tenure/calls/tool_store.h"
 #include "cmd/tenure/cluster/tool_changes.h"
 #include "cmd/tenure/cluster/tool_show.h"
-#include "os/clock.h"
-#include "replica/members/obstacle_text.h"
+#include "common/os/clock.h"
+#include "node/replica/members/obstacle_text.h"
 
 /* For the first answer of each member. A firewall may drop what is sent to its client port. */
 #define ASK_MEMBER_NS TN_SECOND

@@ -7,16 +7,16 @@
 
 #include <tenure/error.h>
 
-#include "base/numbers.h"
-#include "base/text.h"
+#include "common/base/numbers.h"
+#include "common/base/text.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/cluster/tool_changes.h"
 #include "cmd/tenure/cluster/tool_members_check.h"
 #include "cmd/tenure/data/tool_restore.h"
-#include "node/disk/node_found.h"
-#include "os/clock.h"
-#include "os/file_posix.h"
-#include "os/journal.h"
+#include "node/runtime/disk/node_found.h"
+#include "common/os/clock.h"
+#include "common/node_os/file_posix.h"
+#include "common/os/journal.h"
 
 /* Between two questions while the cluster decides. */
 #define ASK_AGAIN_NS (100 * TN_MILLISECOND)

@@ -5,10 +5,10 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/text.h"
+#include "common/base/text.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/cluster/tool_changes.h"
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 #define POLL_NS (500 * TN_MILLISECOND)
 

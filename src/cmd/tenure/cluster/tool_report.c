@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/cmd_progress.h"
-#include "cmd/cmd_table.h"
+#include "cmd/common/cmd_progress.h"
+#include "cmd/common/cmd_table.h"
 #include "cmd/tenure/calls/tool_store.h"
-#include "etcd/types.h"
+#include "server/etcd/types.h"
 
 #define ONCE_ROWS 10U
 #define TOP_ENTRIES 50

@@ -1,10 +1,10 @@
 /* Prints what fills the store and which clients use it: the responses of Sizes and Activity
- * (etcd/operator_messages.h), for `tenure du` and `tenure top`. */
+ * (server/etcd/operator_messages.h), for `tenure du` and `tenure top`. */
 #ifndef TN_CMD_TOOL_REPORT_H
 #define TN_CMD_TOOL_REPORT_H
 
 #include "cmd/tenure/tool.h"
-#include "etcd/types.h"
+#include "server/etcd/types.h"
 
 #define TN_REPORT_SIZES_PATH "/v3/maintenance/sizes"
 #define TN_REPORT_ACTIVITY_PATH "/v3/maintenance/activity"

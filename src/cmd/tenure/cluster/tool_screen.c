@@ -10,7 +10,7 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "cmd/cmd_table.h"
+#include "cmd/common/cmd_table.h"
 #include "cmd/tenure/cluster/tool_report.h"
 
 #define BAR_COLUMNS 30

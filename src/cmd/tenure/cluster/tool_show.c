@@ -5,11 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/group_keys.h"
+#include "common/node_base/group_keys.h"
 #include "cmd/tenure/calls/tool_store.h"
 #include "cmd/tenure/tool.h"
-#include "os/clock.h"
-#include "replica/members/obstacle_text.h"
+#include "common/os/clock.h"
+#include "node/replica/members/obstacle_text.h"
 
 /* A node has at most 1,024 groups, 1,000 a page; it may open some meanwhile. */
 #define GROUP_PAGES_MAX 8

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "base/conditions.h"
+#include "common/base/conditions.h"
 
 /* Does this field `stop_obstacle` say more than that the cluster or a group is small? One or two
  * members always need each other, which is no news unless a change is pending. */

@@ -14,13 +14,13 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cmd/cmd_signals.h"
+#include "cmd/common/cmd_signals.h"
 #include "cmd/tenure/tool.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/cluster/tool_report.h"
 #include "cmd/tenure/cluster/tool_show.h"
-#include "node/node_front.h"
-#include "os/clock.h"
+#include "node/runtime/node_front.h"
+#include "common/os/clock.h"
 
 #define ROUND_NS (100 * TN_MILLISECOND)
 #define ANSWER_NS (250 * TN_MILLISECOND)

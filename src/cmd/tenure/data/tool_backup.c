@@ -1,6 +1,6 @@
-/* backup FILE: the whole key-value store at one revision, in one file (backup/backup.h).
+/* backup FILE: the whole key-value store at one revision, in one file (server/backup/backup.h).
  *
- * With --group it is the state of a program's group instead (backup/group_backup.h).
+ * With --group it is the state of a program's group instead (node/backup/group_backup.h).
  *
  * A server sends it by etcd's call Snapshot. With --data-dir it is made of the files of a member
  * that does not run, which is the way out when its log is damaged. tool_backup_output.h has the
@@ -17,19 +17,19 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "backup/backup.h"
-#include "base/base64.h"
-#include "base/group_keys.h"
-#include "base/numbers.h"
-#include "cmd/cmd_progress.h"
+#include "server/backup/backup.h"
+#include "common/base/base64.h"
+#include "common/node_base/group_keys.h"
+#include "common/base/numbers.h"
+#include "cmd/common/cmd_progress.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/data/tool_backup_output.h"
 #include "cmd/tenure/data/tool_restore.h"
 #include "cmd/tenure/data/tool_salvage.h"
 #include "cmd/tenure/calls/tool_store.h"
-#include "os/clock.h"
-#include "os/file_posix.h"
-#include "os/journal.h"
+#include "common/os/clock.h"
+#include "common/node_os/file_posix.h"
+#include "common/os/journal.h"
 
 #define SNAPSHOT_PATH "/v3/maintenance/snapshot"
 #define GROUP_PATH "/v1/groups/backup"
@@ -244,7 +244,7 @@ static int read_directory(struct tn__tool *tool, struct tn__output *output, cons
 
 /* ---- Listing --------------------------------------------------------------------------------- */
 
-/* backup/backup_schedule.h has the format of the names. */
+/* server/backup/backup_schedule.h has the format of the names. */
 static int is_scheduled(const struct dirent *entry)
 {
     return fnmatch("*-????????T??????Z.backup", entry->d_name, 0) == 0;

@@ -11,8 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cmd/cmd_progress.h"
-#include "os/file_owner.h"
+#include "cmd/common/cmd_progress.h"
+#include "common/node_os/file_owner.h"
 
 #define LINKS_MAX 40U /* symbolic links in a row, as in Linux */
 

@@ -2,7 +2,7 @@
  * The output of `tenure backup`.
  *
  *   a file     is written under a temporary name, read back to verify it, and then renamed
- *              (backup/backup.h). A symbolic link is kept, and its target is replaced.
+ *              (server/backup/backup.h). A symbolic link is kept, and its target is replaced.
  *   a stream   is standard output, a named pipe, a device, or an open file such as /dev/fd/3. It is
  *              written directly, and verified while it is written.
  *
@@ -13,7 +13,7 @@
 #ifndef TN_CMD_TOOL_BACKUP_OUTPUT_H
 #define TN_CMD_TOOL_BACKUP_OUTPUT_H
 
-#include "backup/backup.h"
+#include "server/backup/backup.h"
 #include "cmd/tenure/tool.h"
 
 #define TN_OUTPUT_PATH_BYTES 4096U

@@ -10,16 +10,16 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "base/crc32c.h"
-#include "cmd/cmd_progress.h"
+#include "common/node_base/crc32c.h"
+#include "cmd/common/cmd_progress.h"
 #include "cmd/tenure/data/tool_backup_output.h"
 #include "cmd/tenure/calls/tool_grpc.h"
 #include "cmd/tenure/data/tool_migrate_extras.h"
 #include "cmd/tenure/data/tool_restore.h"
 #include "cmd/tenure/calls/tool_store.h"
-#include "kv/kv_import.h"
-#include "os/clock.h"
-#include "os/journal.h"
+#include "server/kv/kv_import.h"
+#include "common/os/clock.h"
+#include "common/os/journal.h"
 
 #define IMPORT_PATH "/v3/maintenance/import"
 #define PART_BYTES ((size_t)256 << 10)

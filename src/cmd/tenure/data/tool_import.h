@@ -1,7 +1,7 @@
 /*
  * `tenure migrate` by snapshot: a snapshot of the source cluster becomes the state of the target
- * cluster (kv/kv_import.h). Until the migration is finished, the target has a *marker key*, whose
- * value names the source. The steps:
+ * cluster (server/kv/kv_import.h). Until the migration is finished, the target has a *marker key*,
+ * whose value names the source. The steps:
  *
  *   check     inspect the data and permissions of both clusters. Refuse an impossible migration,
  *             and warn about anything that cannot be copied

@@ -1,7 +1,7 @@
 /* tenure log list|dump|verify DIR: what a node's log and its checkpoints say, without the node
  * (W5).
  *
- * Reads and never writes, over the same pass that a start makes (store/wal_scan.h), so what it
+ * Reads and never writes, over the same pass that a start makes (paxos/disk/wal_scan.h), so what it
  * calls damaged is what a start would. A node may be using the directory: then the end of the log
  * may look torn, which is said. Status 0: whole; 1: damaged, or it could not be read. */
 #include "cmd/tenure/tool.h"
@@ -12,14 +12,14 @@
 
 #include <tenure/error.h>
 
-#include "backup/backup.h"
-#include "node/disk/node_later.h"
-#include "os/file_posix.h"
-#include "os/memory.h"
-#include "store/checkpoint.h"
-#include "store/node_file.h"
-#include "cmd/cmd_table.h"
-#include "store/wal_scan.h"
+#include "server/backup/backup.h"
+#include "server/backup/node_later.h"
+#include "common/node_os/file_posix.h"
+#include "common/node_os/memory.h"
+#include "paxos/disk/checkpoint.h"
+#include "paxos/disk/node_file.h"
+#include "cmd/common/cmd_table.h"
+#include "paxos/disk/wal_scan.h"
 
 struct log_segment {
     uint64_t batches;

@@ -22,8 +22,8 @@
 #include "cmd/tenure/data/tool_migrate_extras.h"
 #include "cmd/tenure/calls/tool_store.h"
 #include "cmd/tenure/keys/tool_walk.h"
-#include "kv/kv_import.h"
-#include "os/clock.h"
+#include "server/kv/kv_import.h"
+#include "common/os/clock.h"
 
 /* The marker. Its value names the source. */
 #define MARKER TN_KV_IMPORT_MARKER

@@ -6,7 +6,7 @@
 
 #include "cmd/tenure/calls/tool_store.h"
 #include "cmd/tenure/data/tool_import.h"
-#include "os/journal.h"
+#include "common/os/journal.h"
 
 #define QUOTA_LIST_PATH "/v3/quota/list"
 

@@ -1,5 +1,5 @@
 /* `tenure migrate`: what a store of tenure has in addition to one of etcd. An import leaves these
- * as they are at the target (kv/kv_import.h), so quotas are copied by ordinary requests. */
+ * as they are at the target (server/kv/kv_import.h), so quotas are copied by ordinary requests. */
 #ifndef TN_CMD_TOOL_MIGRATE_EXTRAS_H
 #define TN_CMD_TOOL_MIGRATE_EXTRAS_H
 

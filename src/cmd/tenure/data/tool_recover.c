@@ -11,15 +11,15 @@
 
 #include <tenure/error.h>
 
-#include "backup/backup.h"
-#include "api/v3/etcd_host.h"
-#include "node/disk/node_later.h"
-#include "os/file_posix.h"
-#include "os/memory.h"
-#include "replica/durable/prefix_scan.h"
-#include "start/directory.h"
-#include "store/differs_file.h"
-#include "store/recovery_ceiling.h"
+#include "server/backup/backup.h"
+#include "server/api/v3/etcd_host.h"
+#include "server/backup/node_later.h"
+#include "common/node_os/file_posix.h"
+#include "common/node_os/memory.h"
+#include "node/replica/durable/prefix_scan.h"
+#include "node/start/directory.h"
+#include "paxos/disk/differs_file.h"
+#include "paxos/disk/recovery_ceiling.h"
 
 /* ---- Showing and asking ---------------------------------------------------------------------- */
 

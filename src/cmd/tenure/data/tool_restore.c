@@ -1,16 +1,16 @@
 /* restore FILE --data-dir DIR: a new cluster of one member, with the store or the group of a
- * backup. The directory is made by backup/restore.h. */
+ * backup. The directory is made by node/backup/restore.h. */
 #define _GNU_SOURCE
 #include <stdio.h>
 #include <string.h>
 
-#include "backup/backup.h"
-#include "backup/group_backup.h"
-#include "backup/group_summary.h"
-#include "base/recoveries.h"
-#include "cmd/cmd_progress.h"
+#include "server/backup/backup.h"
+#include "node/backup/group_backup.h"
+#include "node/backup/group_summary.h"
+#include "common/node_base/recoveries.h"
+#include "cmd/common/cmd_progress.h"
 #include "cmd/tenure/data/tool_restore.h"
-#include "os/journal.h"
+#include "common/os/journal.h"
 
 int tn__restore_ceiling(const struct tn__tool *tool, uint64_t known, uint64_t *ceiling)
 {
@@ -141,7 +141,7 @@ static int make(struct tn__tool *tool, struct tn__restore *restore, struct tn__k
     tn__kv_status(kv, &status);
     memcpy(restore->from.backup, file.digest, sizeof(restore->from.backup));
     /* Releases up to 0.5.0 restore the same file to a state that needs no floor. The members must
-     * see that the two differ (start/census.h). */
+     * see that the two differ (node/start/census.h). */
     restore->from.backup[sizeof(restore->from.backup) - 1] ^= status.needs_floor ? 1U : 0U;
     restore->from.revision = (uint64_t)status.revision;
     int error = tn__restore_directory(restore, tn__restore_write_store, kv, why, sizeof(why));

@@ -2,7 +2,7 @@
 #ifndef TN_CMD_TOOL_RESTORE_H
 #define TN_CMD_TOOL_RESTORE_H
 
-#include "cmd/cmd_restore.h"
+#include "cmd/common/cmd_restore.h"
 #include "cmd/tenure/tool.h"
 
 struct tn__restore_file {

@@ -11,18 +11,18 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
+#include "common/base/assert.h"
 #include "cmd/tenure/data/tool_restore.h"
-#include "node/node_internal.h"
-#include "node/disk/node_later.h"
-#include "os/clock.h"
-#include "os/file_posix.h"
-#include "os/memory.h"
-#include "replica/apply/executor.h"
-#include "replica/durable/prefix_scan.h"
-#include "start/directory.h"
-#include "store/differs_file.h"
-#include "store/recovery_ceiling.h"
+#include "node/runtime/node_internal.h"
+#include "server/backup/node_later.h"
+#include "common/os/clock.h"
+#include "common/node_os/file_posix.h"
+#include "common/node_os/memory.h"
+#include "node/replica/apply/executor.h"
+#include "node/replica/durable/prefix_scan.h"
+#include "node/start/directory.h"
+#include "paxos/disk/differs_file.h"
+#include "paxos/disk/recovery_ceiling.h"
 
 struct reader {
     struct tn__node_file file;

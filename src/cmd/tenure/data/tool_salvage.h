@@ -2,7 +2,7 @@
 #ifndef TN_CMD_TOOL_SALVAGE_H
 #define TN_CMD_TOOL_SALVAGE_H
 
-#include "kv/kv.h"
+#include "server/kv/kv.h"
 
 struct tn__salvage {
     uint64_t ceiling; /* of the node file */

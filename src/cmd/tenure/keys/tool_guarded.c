@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "client/keys/write_guard.h"
-#include "locks/durable_queue.h"
+#include "common/locks/durable_queue.h"
 
 /* The route of a write, and its fields within a transaction. */
 static const struct {

@@ -6,8 +6,8 @@
 #include <time.h>
 
 #include "cmd/tenure/calls/tool_store.h"
-#include "os/clock.h"
-#include "os/journal.h"
+#include "common/os/clock.h"
+#include "common/os/journal.h"
 
 /* Print the answer with --json, else the text. Takes the answer's JSON. */
 static int finish(const struct tn__tool *tool, struct tn__call_answer *answer, const char *text)

@@ -7,7 +7,7 @@
 
 #include "cmd/tenure/calls/tool_store.h"
 #include "cmd/tenure/cluster/tool_report.h"
-#include "os/journal.h"
+#include "common/os/journal.h"
 
 /* Bytes, as in "500", "100MiB", "100Mi", "1.5GB" or "2g". Units with an i are powers of 1024. */
 static bool parse_size(const char *text, uint64_t *bytes)

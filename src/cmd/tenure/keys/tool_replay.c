@@ -6,7 +6,7 @@
 
 #include "client/keys/key_watch.h"
 #include "cmd/tenure/calls/tool_waiting.h"
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 static void end_revision(struct tn__replay *replay)
 {

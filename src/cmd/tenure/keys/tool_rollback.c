@@ -17,10 +17,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cmd/cmd_progress.h"
+#include "cmd/common/cmd_progress.h"
 #include "cmd/tenure/keys/tool_replay.h"
 #include "cmd/tenure/keys/tool_walk.h"
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 /* A transaction within the default limits of a server. The bytes are those of base64. */
 #define BATCH_WRITES 128U

@@ -5,7 +5,7 @@
 
 #include "cmd/tenure/calls/tool_store.h"
 #include "cmd/tenure/cluster/tool_show.h"
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 /* ---- status ---------------------------------------------------------------------------------- */
 

@@ -23,7 +23,7 @@
 #include <string.h>
 
 #include "cmd/tenure/keys/tool_guarded.h"
-#include "etcd/types.h"
+#include "server/etcd/types.h"
 
 #define WORDS_MAX 6
 

@@ -7,11 +7,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/numbers.h"
+#include "common/base/numbers.h"
 #include "client/keys/key_watch.h"
 #include "client/keys/pages.h"
 #include "cmd/tenure/calls/tool_store.h"
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 #define SILENCE_NS (10 * TN_SECOND)
 #define RETRY_NS (100 * TN_MILLISECOND)

@@ -8,9 +8,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/feature_level.h"
+#include "common/node_base/feature_level.h"
 #include "cmd/tenure/tool.h"
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 #define TIMEOUT_PARTS 5
 

@@ -7,7 +7,7 @@
 #ifndef TN_CMD_TOOL_HOLDERS_H
 #define TN_CMD_TOOL_HOLDERS_H
 
-#include "cmd/cmd_table.h"
+#include "cmd/common/cmd_table.h"
 #include "cmd/tenure/tool.h"
 
 /* The current endpoint's answer to /v1/status. An empty object if there is none. */

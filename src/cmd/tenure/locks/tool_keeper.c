@@ -5,10 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cmd/cmd_signals.h"
+#include "cmd/common/cmd_signals.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/locks/tool_will.h"
-#include "os/journal.h"
+#include "common/os/journal.h"
 
 /* The status of a try that the members could not decide: EX_TEMPFAIL of sysexits.h. */
 #define STATUS_UNDECIDED 75

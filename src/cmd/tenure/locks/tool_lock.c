@@ -6,11 +6,11 @@
 #include <string.h>
 
 #include "client/locks/outer.h"
-#include "cmd/cmd_signals.h"
+#include "cmd/common/cmd_signals.h"
 #include "cmd/tenure/access/tool_auth.h"
 #include "cmd/tenure/locks/tool_will.h"
-#include "os/clock.h"
-#include "os/journal.h"
+#include "common/os/clock.h"
+#include "common/os/journal.h"
 
 json_t *tn__lock_describe(const struct tn__tool_lock *lock)
 {

@@ -23,14 +23,14 @@
 #include <unistd.h>
 
 #include "client/locks/outer.h"
-#include "cmd/cmd_guard.h"
-#include "cmd/cmd_notify.h"
-#include "cmd/cmd_signals.h"
+#include "cmd/common/cmd_guard.h"
+#include "cmd/common/cmd_notify.h"
+#include "cmd/common/cmd_signals.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/locks/tool_lock.h"
 #include "cmd/tenure/locks/tool_will.h"
-#include "os/clock.h"
-#include "os/journal.h"
+#include "common/os/clock.h"
+#include "common/os/journal.h"
 
 /* Beside the guardian's own times: a stopped guardian must not be the command's escape. */
 #define SECOND_GUARD_NS (20 * TN_MILLISECOND)

@@ -3,7 +3,7 @@
 #define TN_CMD_TOOL_QUEUE_H
 
 #include "client/locks/queue.h"
-#include "cmd/cmd_table.h"
+#include "cmd/common/cmd_table.h"
 #include "cmd/tenure/tool.h"
 
 /* ---- tool_queue_show.c ----------------------------------------------------------------------- */

@@ -12,7 +12,7 @@
 #include "cmd/tenure/locks/tool_holders.h"
 #include "cmd/tenure/locks/tool_queue.h"
 #include "cmd/tenure/calls/tool_store.h"
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 #define PAGE_KEYS 5000
 

@@ -11,7 +11,7 @@
 #include "cmd/tenure/locks/tool_holders.h"
 #include "cmd/tenure/locks/tool_queue.h"
 #include "cmd/tenure/calls/tool_store.h"
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 /* A watch is silent for 10 s at most (api.md); after this the node is taken for gone. */
 #define SILENCE_NS (25 * TN_SECOND)

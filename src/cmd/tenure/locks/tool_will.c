@@ -10,7 +10,7 @@
 #include <time.h>
 
 #include "cmd/tenure/access/tool_auth.h"
-#include "os/clock.h"
+#include "common/os/clock.h"
 
 /* The fields of the keeper that a release needs. */
 struct version {

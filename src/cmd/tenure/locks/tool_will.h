@@ -17,7 +17,7 @@
 #ifndef TN_CMD_TOOL_WILL_H
 #define TN_CMD_TOOL_WILL_H
 
-#include "cmd/cmd_guard.h"
+#include "cmd/common/cmd_guard.h"
 #include "cmd/tenure/locks/tool_keeper.h"
 
 /* Make an empty will, and start its guardian as tn__guard_open() does. False: errno says why. */

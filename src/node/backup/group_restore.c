@@ -1,0 +1,272 @@
+/* tn_backup_restore(): each backup of a group (group_backup.h) becomes a checkpoint with its
+ * inboxes, as if a transfer had brought them. restore.h makes the directory around them. */
+#define _GNU_SOURCE
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "node/backup/group_backup.h"
+#include "node/backup/restore.h"
+#include "common/base/bytes.h"
+#include "common/base/numbers.h"
+#include "node/runtime/node_front.h"
+#include "common/os/entropy.h"
+#include "common/node_os/file_posix.h"
+#include "common/os/thread.h"
+#include "node/replica/members/membership.h"
+#include "node/start/restored_group.h"
+
+/* The checkpoint of the old cluster, while it is converted. */
+#define FORMER_NAME "former"
+
+/* A backup whose SHA-256 is right. It stays open, so that no other file can take its place. */
+struct source {
+    const char *path;
+    int file;
+    uint64_t offset; /* of the next piece */
+    uint64_t end;    /* of the last piece */
+    struct tn__checkpoint_head head;
+};
+
+struct restoring {
+    struct tn__restore restore;
+    struct source sources[TN_CLUSTER_GROUPS_MAX];
+    uint32_t sources_count;
+    char why[1024];
+    struct tn__backup_reader reader;
+    uint32_t piece_bytes;
+    uint8_t piece[TN_BACKUP_PIECE_BYTES_MAX];
+};
+
+static int read_piece(struct restoring *job, struct source *source)
+{
+    const struct tn__files disk = tn__file_posix();
+    uint8_t length[TN_BACKUP_PIECE_LENGTH_BYTES] = {0};
+    uint64_t begin = source->offset + sizeof(length);
+    int error = tn__file_read_all(&disk, source->file, source->offset, length, sizeof(length));
+    job->piece_bytes = tn__get_u32(length);
+    source->offset = begin + job->piece_bytes;
+    if (job->piece_bytes > sizeof(job->piece) || source->offset > source->end) {
+        return TN_ERROR_DAMAGED;
+    }
+    return error == TN_OK
+               ? tn__file_read_all(&disk, source->file, begin, job->piece, job->piece_bytes)
+               : error;
+}
+
+static int refuse(struct restoring *job, const char *path, int error, const char *reason)
+{
+    snprintf(job->why, sizeof(job->why), "%s can't be restored: %s", path, reason);
+    return error;
+}
+
+/* ---- Checking the backups -------------------------------------------------------------------- */
+
+static int read_head(struct restoring *job, struct source *source)
+{
+    int error = read_piece(job, source);
+    error = error == TN_OK ? tn__checkpoint_head_decode(&source->head, job->piece) : error;
+    uint32_t id = source->head.group & TN_GROUP_ID_MAX;
+    error = error == TN_OK && id >= TN_STORE_GROUP ? TN_ERROR_DAMAGED : error;
+    if (error != TN_OK) {
+        return refuse(job, source->path, error, tn_strerror(error));
+    }
+    if (source->head.slot > TN_BACKUP_SLOT_MAX) {
+        return refuse(job, source->path, TN_ERROR_FULL, "its slot is above 2^47");
+    }
+    for (const struct source *other = job->sources; other < source; other++) {
+        if ((other->head.group & TN_GROUP_ID_MAX) == id) {
+            return refuse(job, source->path, TN_ERROR_INVALID,
+                          "another backup is of the same group. Name one for each group");
+        }
+    }
+    return TN_OK;
+}
+
+/* Members compare what they have restored (node/start/census.h). The order does not matter. */
+static void add_to_statement(struct tn__restored *from, const struct tn__backup_reader *reader)
+{
+    for (size_t i = 0; i < sizeof(from->backup); i++) {
+        from->backup[i] ^= reader->head.digest[i];
+    }
+    from->revision = tn__larger(from->revision, (uint64_t)reader->head.revision);
+    from->ceiling = tn__larger(from->ceiling, reader->head.ceiling);
+}
+
+static int open_source(struct restoring *job, const char *path)
+{
+    struct tn__backup_reader *reader = &job->reader;
+    struct stat found;
+    if (strcmp(path, "-") == 0 || (stat(path, &found) == 0 && !S_ISREG(found.st_mode))) {
+        return refuse(job, path, TN_ERROR_INVALID, "it is no regular file");
+    }
+    int error = tn__backup_open(reader, path, NULL, job->why, sizeof(job->why));
+    if (error != TN_OK) {
+        return error;
+    }
+    job->why[0] = '\0';
+    struct source *source = &job->sources[job->sources_count++];
+    *source = (struct source){.path = path,
+                              .file = reader->file,
+                              .offset = TN_BACKUP_HEAD_BYTES,
+                              .end = TN_BACKUP_HEAD_BYTES + reader->head.state_bytes};
+    add_to_statement(&job->restore.from, reader);
+    tn__backup_check_end(&reader->check);
+    return reader->head.is_of_group
+               ? read_head(job, source)
+               : refuse(job, path, TN_ERROR_INVALID,
+                        "it is a backup of the key-value store. Use tenure restore");
+}
+
+/* ---- Unpacking one --------------------------------------------------------------------------- */
+
+static int unpack_checkpoint(struct restoring *job, struct source *source,
+                             const struct tn__checkpoint_place *place)
+{
+    const struct tn__files *disk = &place->files;
+    tn__file file;
+    int error = disk->operations->open(disk->context, place->directory, FORMER_NAME,
+                                       TN_FILE_WRITE | TN_FILE_CREATE | TN_FILE_EXCLUSIVE, &file);
+    if (error != TN_OK) {
+        return error;
+    }
+    tn__checkpoint_head_encode(&source->head, job->piece);
+    error = tn__file_write_all(disk, file, 0, job->piece, TN_CHECKPOINT_HEAD_BYTES);
+    bool is_last = false;
+    for (uint64_t number = 0; error == TN_OK && !is_last; number++) {
+        uint64_t offset = tn__checkpoint_block_offset(&source->head, number);
+        error = read_piece(job, source);
+        if (error == TN_OK) {
+            error = tn__checkpoint_block_check(&source->head, number, job->piece, job->piece_bytes,
+                                               &is_last);
+        }
+        if (error == TN_OK) {
+            error = tn__file_write_all(disk, file, offset, job->piece, job->piece_bytes);
+        }
+    }
+    disk->operations->close(disk->context, file);
+    return error;
+}
+
+static int convert_checkpoint(const struct source *source, const struct tn__checkpoint_place *place,
+                              const struct tn__checkpoint_head *head,
+                              const struct tn__roster *alone)
+{
+    const struct tn__files *disk = &place->files;
+    struct tn_checkpoint *from = NULL;
+    struct tn_checkpoint *to = NULL;
+    char why[TN_WHY_BYTES_MAX + 1];
+    int error = tn__checkpoint_begin_reading(&from, place, FORMER_NAME, NULL, source->head.group,
+                                             why, sizeof(why));
+    error = error == TN_OK ? tn__checkpoint_create(&to, place, head) : error;
+    error = error == TN_OK ? tn__restored_group_convert(from, to, alone) : error;
+    tn__checkpoint_close(to);
+    tn__checkpoint_close(from);
+    return error == TN_OK ? disk->operations->unlink(disk->context, place->directory, FORMER_NAME)
+                          : error;
+}
+
+/* Files are received only for a checkpoint that is not the group's yet. */
+static int unpack_files(struct restoring *job, struct source *source,
+                        const struct tn__checkpoint_place *place,
+                        const struct tn__checkpoint_head *head)
+{
+    char own[TN_CHECKPOINT_NAME_BYTES];
+    char received[TN_CHECKPOINT_NAME_BYTES];
+    struct tn_files files;
+    tn__checkpoint_name(own, head->group, "");
+    tn__checkpoint_name(received, head->group, TN_CHECKPOINT_RECEIVED);
+    tn__files_init(&files, place, head->block_bytes);
+    int error =
+        place->files.operations->rename(place->files.context, place->directory, own, received);
+    error = error == TN_OK ? tn__files_begin_receiving(&files, head, received) : error;
+    for (uint64_t number = 0; error == TN_OK && number < files.pieces_count; number++) {
+        error = read_piece(job, source);
+        if (error == TN_OK) {
+            error = tn__files_write_piece(&files, head, number, job->piece, job->piece_bytes);
+        }
+    }
+    tn__files_clear(&files);
+    error = error == TN_OK && source->offset != source->end ? TN_ERROR_DAMAGED : error;
+    return error == TN_OK ? tn__checkpoint_switch(place, head->group, received, head->block_bytes)
+                          : error;
+}
+
+static int unpack(struct restoring *job, struct source *source, const struct tn__node_file *file)
+{
+    const struct tn__checkpoint_place place = {.files = file->files,
+                                               .directory = file->directory,
+                                               .memory = tn__node_memory,
+                                               .machines = {file->files, file->directory, NULL}};
+    struct tn__checkpoint_head head = source->head; /* its seed checks the pieces of the files */
+    head.group &= TN_GROUP_ID_MAX;
+    head.slot += TN_RESTORE_SKIPPED_SLOTS;
+    memcpy(head.cluster_id, file->record.cluster_id, sizeof(head.cluster_id));
+    int error = tn__entropy_draw(head.id, sizeof(head.id));
+    error = error == TN_OK ? unpack_checkpoint(job, source, &place) : error;
+    if (error == TN_OK) {
+        error = convert_checkpoint(source, &place, &head, &file->record.members);
+    }
+    error = error == TN_OK ? unpack_files(job, source, &place, &head) : error;
+    error = error == TN_OK ? tn__files_mark_restore(&place, &head) : error;
+    return error == TN_OK ? TN_OK : refuse(job, source->path, error, tn__backup_file_error(error));
+}
+
+/* ---- All of them ----------------------------------------------------------------------------- */
+
+static int unpack_all(const struct tn__node_file *file, void *context)
+{
+    struct restoring *job = context;
+    int error = TN_OK;
+    for (uint32_t i = 0; error == TN_OK && i < job->sources_count; i++) {
+        error = unpack(job, &job->sources[i], file);
+    }
+    return error;
+}
+
+static int restore_all(struct restoring *job, const char *const *paths, uint32_t paths_count)
+{
+    struct tn__restored *from = &job->restore.from;
+    int error = tn__restore_check_unused(job->restore.data_dir, job->why, sizeof(job->why));
+    for (uint32_t i = 0; error == TN_OK && i < paths_count; i++) {
+        error = open_source(job, paths[i] != NULL ? paths[i] : "");
+    }
+    if (error != TN_OK) {
+        return error;
+    }
+    from->ceiling = tn__restore_raise(from->ceiling).ceiling;
+    if (from->ceiling == 0) {
+        return refuse(job, paths[0], TN_ERROR_FULL,
+                      "too few fencing tokens are left. Use an earlier backup");
+    }
+    return tn__restore_directory(&job->restore, unpack_all, job, job->why, sizeof(job->why));
+}
+
+int tn_backup_restore(const char *const *paths, uint32_t paths_count, const char *data_dir,
+                      const char *name, const char *cluster, char *why, size_t why_size)
+{
+    if (paths == NULL || paths_count == 0 || paths_count > TN_CLUSTER_GROUPS_MAX ||
+        data_dir == NULL) {
+        tn__node_why(why, why_size, "a restore needs 1 to 256 backups, and a data directory");
+        return TN_ERROR_INVALID;
+    }
+    struct restoring *job = calloc(1, sizeof(*job));
+    if (job == NULL) {
+        tn__node_why(why, why_size, tn_strerror(TN_ERROR_NO_MEMORY));
+        return TN_ERROR_NO_MEMORY;
+    }
+    job->restore = (struct tn__restore){
+        .name = name, .cluster = cluster, .data_dir = data_dir, .from.revision = 1};
+    struct tn__signals signals;
+    tn__thread_hold_signals(&signals);
+    int error = restore_all(job, paths, paths_count);
+    tn__thread_release_signals(&signals);
+    bool is_explained = error == TN_OK || job->why[0] != '\0';
+    tn__node_why(why, why_size, is_explained ? job->why : tn__backup_file_error(error));
+    for (uint32_t i = 0; i < job->sources_count; i++) {
+        close(job->sources[i].file);
+    }
+    free(job);
+    return error;
+}

@@ -1,0 +1,77 @@
+/* See group_marks.h. */
+#include "node/replica/durable/group_marks.h"
+
+#include <stdio.h>
+
+#include "common/base/bytes.h"
+#include "common/node_base/group_keys.h"
+
+struct group_mark_name {
+    char text[TN_CHECKPOINT_NAME_BYTES];
+};
+
+static struct group_mark_name name_group_mark(enum tn__group_mark mark, uint32_t key)
+{
+    struct group_mark_name name;
+    if (mark == TN_GROUP_MARK_RECOVERED) { /* so it is removed with a deleted group's checkpoint */
+        tn__checkpoint_name(name.text, key, ".recovered");
+    } else if (mark == TN_GROUP_MARK_REPLAYED) {
+        tn__checkpoint_name(name.text, key, ".replayed");
+    } else if (mark == TN_GROUP_MARK_LOSS) {
+        tn__checkpoint_name(name.text, key, ".loss");
+    } else {
+        snprintf(name.text, sizeof(name.text), "%08x.%s", (unsigned)(key & TN_GROUP_ID_MAX),
+                 mark == TN_GROUP_MARK_FOREIGN ? "ahead" : "origin");
+    }
+    return name;
+}
+
+int tn__group_mark_write(const struct tn__checkpoint_place *place, enum tn__group_mark mark,
+                         uint32_t key, uint64_t slot)
+{
+    const struct tn__files *files = &place->files;
+    uint8_t bytes[8];
+    tn__file file;
+    int error =
+        files->operations->open(files->context, place->directory, name_group_mark(mark, key).text,
+                                TN_FILE_WRITE | TN_FILE_CREATE, &file);
+    if (error != TN_OK) {
+        return error;
+    }
+    tn__put_u64(bytes, slot);
+    error = slot != 0 ? tn__file_write_all(files, file, 0, bytes, sizeof(bytes)) : TN_OK;
+    error = error == TN_OK ? files->operations->sync(files->context, file) : error;
+    files->operations->close(files->context, file);
+    return error == TN_OK ? files->operations->sync_directory(files->context, place->directory)
+                          : error;
+}
+
+int tn__group_mark_read(const struct tn__checkpoint_place *place, enum tn__group_mark mark,
+                        uint32_t key, uint64_t *slot)
+{
+    const struct tn__files *files = &place->files;
+    uint8_t bytes[8];
+    tn__file file;
+    *slot = 0;
+    int error = files->operations->open(files->context, place->directory,
+                                        name_group_mark(mark, key).text, TN_FILE_READ, &file);
+    if (error != TN_OK) {
+        return error;
+    }
+    error = tn__file_read_all(files, file, 0, bytes, sizeof(bytes));
+    files->operations->close(files->context, file);
+    *slot = error == TN_OK ? tn__get_u64(bytes) : 0;
+    return error == TN_ERROR_DAMAGED ? TN_OK : error; /* it has no slot */
+}
+
+int tn__group_mark_remove(const struct tn__checkpoint_place *place, enum tn__group_mark mark,
+                          uint32_t key)
+{
+    const struct tn__files *files = &place->files;
+    int error = files->operations->unlink(files->context, place->directory,
+                                          name_group_mark(mark, key).text);
+    if (error != TN_OK) {
+        return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
+    }
+    return files->operations->sync_directory(files->context, place->directory);
+}

@@ -1,0 +1,43 @@
+/* See placement_list.h. */
+#include "node/replica/members/placement_list.h"
+
+#include "common/base/bytes.h"
+
+#define PLACEMENT_MARK 0xfffe0000U
+#define PLACEMENT_FOUNDS 1U
+#define PLACEMENT_FOLLOWED 2U
+
+void tn__placement_value_write(uint8_t bytes[TN_PLACEMENT_VALUE_BYTES],
+                               const struct tn__placement_value *value)
+{
+    const struct tn__placement *placement = &value->placement;
+    tn__put_u32(bytes, PLACEMENT_MARK);
+    tn__put_u32(bytes + 4, placement->key);
+    tn__put_u32(bytes + 8, placement->members);
+    tn__put_u32(bytes + 12, placement->voters);
+    tn__put_u32(bytes + 16, placement->leaving);
+    bytes[20] = (value->founds ? PLACEMENT_FOUNDS : 0) |
+                (placement->is_followed != 0 ? PLACEMENT_FOLLOWED : 0);
+    bytes[21] = value->mode;
+    tn__put_u16(bytes + 22, value->window_slots);
+}
+
+bool tn__placement_value_read(const uint8_t *bytes, size_t count, struct tn__placement_value *value)
+{
+    if (count < TN_PLACEMENT_VALUE_BYTES || tn__get_u32(bytes) != PLACEMENT_MARK) {
+        return false;
+    }
+    const struct tn__placement placement = {.key = tn__get_u32(bytes + 4),
+                                            .members = tn__get_u32(bytes + 8),
+                                            .voters = tn__get_u32(bytes + 12),
+                                            .leaving = tn__get_u32(bytes + 16),
+                                            .is_followed = (bytes[20] & PLACEMENT_FOLLOWED) != 0};
+    *value = (struct tn__placement_value){.placement = placement,
+                                          .founds = (bytes[20] & PLACEMENT_FOUNDS) != 0,
+                                          .mode = bytes[21],
+                                          .window_slots = tn__get_u16(bytes + 22)};
+    return bytes[20] <= (PLACEMENT_FOUNDS | PLACEMENT_FOLLOWED) &&
+           placement.members >> TN_MEMBERS_MAX == 0 &&
+           ((placement.voters | placement.leaving) & ~placement.members) == 0 &&
+           (placement.voters != 0 || (placement.members == 0 && !value->founds));
+}

@@ -1,0 +1,160 @@
+/* See readiness.h. */
+#include "node/replica/readiness.h"
+
+#include "paxos/lease/lease_view.h"
+#include "paxos/lease/quorum.h"
+#include "node/replica/durable/replica_witness.h"
+#include "node/replica/members/replica_placements.h"
+#include "node/replica/members/replica_seen.h"
+#include "node/replica/peers/replica_health.h"
+
+static tn__condition_set condition_if(enum tn__condition condition, bool holds)
+{
+    return holds ? tn__condition_bit(condition) : 0;
+}
+
+/* ---- The restart wait ------------------------------------------------------------------------ */
+
+/* A4: each lease table has its own wait. These tables count as in use: the last one, which holds
+ * the lease of the store's leader; each table in which this node knows a lock; and all tables at a
+ * full member without a store. */
+static tn__condition_set find_restart_waits(const struct tn__replica *replica, tn_time now)
+{
+    struct tn_lease_status lease;
+    tn__condition_set waits = 0;
+    tn_lease_status(replica->lease, now, &lease);
+    bool uses_all = !replica->world.has_store && !tn__replica_is_witness(replica);
+    enum tn__condition idle =
+        tn__replica_is_alone(replica) ? TN_CONDITION_LONE_IDLE_WAIT : TN_CONDITION_IDLE_WAIT;
+    uint32_t count = tn__lease_tables_count(replica->lease);
+    for (uint32_t i = 0; i < count; i++) {
+        bool is_used = uses_all || i + 1 == count || lease.table_names[i] > 0;
+        waits |= condition_if(is_used ? TN_CONDITION_RESTART_WAIT : idle,
+                              now < tn__lease_restart_wait_end(replica->lease, i));
+    }
+    return waits;
+}
+
+/* ---- Votes ----------------------------------------------------------------------------------- */
+
+static bool is_listed_as_voter(const struct tn__replica *replica)
+{
+    return tn__roster_part(&replica->members.roster, tn__replica_self(replica)) == TN_PART_VOTER;
+}
+
+/* Is this member a learner by design? */
+static bool is_exempt_from_voting(const struct tn__replica *replica)
+{
+    const struct tn__roster *roster = &replica->members.roster;
+    tn_member_set awaits_third =
+        tn__members_in(roster->voters) <= 1 ? roster->ready & ~roster->wanted : 0;
+    return ((awaits_third | roster->followers | roster->held) >> tn__replica_self(replica) & 1U) !=
+           0;
+}
+
+static bool is_damaged(const struct tn_log_status *status)
+{
+    return status->state == TN_LOG_STATE_DAMAGED || status->state == TN_LOG_STATE_STOPPED;
+}
+
+/* A log gets its new voters only after the cluster has (G2). A configuration from before this
+ * member's admission may name its predecessor at the same index. */
+static bool awaits_vote_in(const struct tn__replica_group *group, tn_member_set voters,
+                           uint32_t version)
+{
+    const struct tn__roster *roster = &group->replica->members.roster;
+    uint32_t self = tn__replica_self(group->replica);
+    return group->placement.version == 0 && roster->since[self] > roster->founded &&
+           (tn__members_meant(roster, voters, version) >> self & 1U) == 0;
+}
+
+/* A witness gets nothing of a group without a leader, so it uses the voters that the full members
+ * report. They report none for a group that they have closed or deleted. */
+static bool awaits_vote_by_reports(const struct tn__replica_group *group)
+{
+    const struct tn__replica *replica = group->replica;
+    bool awaits = false;
+    for (tn_member_set left = replica->health.have_group_reports; left != 0; left &= left - 1) {
+        struct tn__span report = tn__replica_group_report(replica, (uint32_t)__builtin_ctz(left));
+        struct tn__reported_group reported = tn__group_report_find(report, group->id);
+        if (reported.voters != 0 && !awaits_vote_in(group, reported.voters, reported.version)) {
+            return false;
+        }
+        awaits = awaits || reported.voters != 0;
+    }
+    return awaits;
+}
+
+static bool lacks_vote_in(const struct tn__replica_group *group)
+{
+    if (tn__replica_is_dormant(group)) {
+        return awaits_vote_by_reports(group);
+    }
+    struct tn_log_status status;
+    tn_log_status(group->log, group->replica->now, &status);
+    return is_damaged(&status) ||
+           (status.committed > 0 && awaits_vote_in(group, status.voters, status.configuration));
+}
+
+uint32_t tn__replica_group_without_vote(const struct tn__replica *replica)
+{
+    uint32_t count = is_listed_as_voter(replica) ? replica->groups_count : 0;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        if (group->presence == TN__GROUP_HERE && tn__replica_is_relied_on(group) &&
+            lacks_vote_in(group)) {
+            return group->id;
+        }
+    }
+    return TN_NO_GROUP;
+}
+
+/* The store's clients need this member's vote in its log, so this also fails /health. */
+static bool lacks_vote_in_store(const struct tn__replica *replica)
+{
+    const struct tn__replica_group *store = tn__replica_here(replica, TN_STORE_GROUP);
+    struct tn_log_status status = {0};
+    if (store != NULL) {
+        tn_log_status(store->log, replica->now, &status);
+    }
+    return status.committed > 0 && ((status.voters >> tn__replica_self(replica) & 1U) == 0 ||
+                                    is_damaged(&status) || status.state == TN_LOG_STATE_BEHIND);
+}
+
+static tn__condition_set find_missing_votes(const struct tn__replica *replica)
+{
+    if (!is_listed_as_voter(replica)) {
+        return tn__condition_bit(TN_CONDITION_NO_VOTER) |
+               condition_if(TN_CONDITION_LACKS_VOTE, !is_exempt_from_voting(replica));
+    }
+    if (lacks_vote_in_store(replica)) {
+        return tn__condition_bit(TN_CONDITION_LACKS_VOTE);
+    }
+    return condition_if(TN_CONDITION_LACKS_LOG_VOTE,
+                        tn__replica_group_without_vote(replica) != TN_NO_GROUP);
+}
+
+/* ---- All conditions -------------------------------------------------------------------------- */
+
+/* A full member with a full disk serves until its WAL has no room. A witness exists to store what
+ * may come, so it fails at once. */
+static bool fails_for_space(const struct tn__replica *replica, uint32_t reported)
+{
+    return tn__replica_waits_for_space(replica) ||
+           ((reported & TN_TROUBLE_DISK_FULL) != 0 && tn__replica_is_witness(replica));
+}
+
+tn__condition_set tn__replica_conditions(const struct tn__replica *replica, tn_time now)
+{
+    /* A member reports these in more states than it shows them in: see their rows. */
+    const uint32_t shown_otherwise =
+        TN_TROUBLE_HALTED | TN_TROUBLE_DISK_FAULT | TN_TROUBLE_DISK_FULL | TN_TROUBLE_RESTART_WAIT;
+    uint32_t reported = tn__replica_troubles(replica, tn__replica_self(replica));
+    struct tn_lease_status lease;
+    tn_lease_status(replica->lease, now, &lease);
+    return tn__conditions_of_troubles(reported & ~shown_otherwise) |
+           condition_if(TN_CONDITION_DISK_FULL, fails_for_space(replica, reported)) |
+           condition_if(TN_CONDITION_NODE_FILE, lease.ceiling_failed != 0) |
+           condition_if(TN_CONDITION_NO_MAJORITY, !tn__replica_has_quorum(replica)) |
+           find_restart_waits(replica, now) | find_missing_votes(replica);
+}

@@ -1,0 +1,70 @@
+/* See node_addresses.h. */
+#include "node/runtime/node_addresses.h"
+
+#include <string.h>
+
+#include "node/runtime/node_internal.h"
+
+void tn__node_fallbacks(const struct tn__node_config *config, struct tn__fallbacks *fallbacks)
+{
+    const struct tn__peers_member *given = config->listed_count > 0 ? config->listed : config->join;
+    fallbacks->count = config->listed_count > 0 ? config->listed_count : config->join_count;
+    memcpy(fallbacks->own, config->peer_address, sizeof(fallbacks->own));
+    for (uint32_t i = 0; i < fallbacks->count; i++) {
+        memcpy(fallbacks->list[i].name, given[i].name, sizeof(given[i].name));
+        memcpy(fallbacks->list[i].addresses, given[i].addresses, sizeof(given[i].addresses));
+    }
+}
+
+static bool is_pinned(const struct tn__node_config *config, uint32_t member)
+{
+    return (config->roster.pinned >> member & 1U) != 0;
+}
+
+/* The member's addresses, if they are others than the stored ones; else NULL. */
+static const char *find_other_addresses(const struct tn_node *node, uint32_t member)
+{
+    const struct tn__node_config *config = &node->config;
+    const char *used = member != config->self      ? tn__peers_fallback_in_use(node->peers, member)
+                       : is_pinned(config, member) ? config->peer_address
+                                                   : NULL;
+    bool differs = used != NULL && used[0] != '\0' &&
+                   !tn__addresses_overlap(used, config->roster.addresses[member]);
+    return differs ? used : NULL;
+}
+
+void tn__node_address_explain(const struct tn_node *node, uint32_t member, struct tn__text *text)
+{
+    const struct tn__node_config *config = &node->config;
+    const char *used = find_other_addresses(node, member);
+    if (used == NULL) {
+        return;
+    }
+    int length = (int)strcspn(used, ",");
+    if (member != config->self) {
+        tn__text_add(text, "found at %.*s after the stored address has failed", length, used);
+    } else {
+        tn__text_add(text, "this is the stored address, but the options have %.*s", length, used);
+    }
+    if (is_pinned(config, member)) {
+        /* The scheme is only for etcdctl: the roster stores none. */
+        tn__text_add(text,
+                     ". If that is right, run this with a quorum: etcdctl member update ID "
+                     "--peer-urls %s://%.*s",
+                     node->peer_tls != NULL ? "https" : "http", length, used);
+    }
+}
+
+void tn__node_address_report(const struct tn_node *node, uint32_t member)
+{
+    const struct tn__node_config *config = &node->config;
+    char bytes[3 * TN_WHY_BYTES_MAX];
+    struct tn__text text;
+    tn__text_init(&text, bytes, sizeof(bytes));
+    tn__node_address_explain(node, member, &text);
+    if (text.length > 0) {
+        tn__node_log(node, member == config->self ? TN_LEVEL_WARNING : TN_LEVEL_INFO,
+                     "member %s (%s): %s", config->members[member].name,
+                     config->roster.addresses[member], bytes);
+    }
+}

@@ -1,0 +1,294 @@
+/* See etcd_json_load.h. A recursive descent: each function that fails returns NULL or false, and
+ * leaves `at` near the fault. */
+#include "server/api/v3/etcd_json_load.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <tenure/limits.h>
+
+#include "server/api/v3/etcd_json_numbers.h"
+#include "common/base/plain.h"
+
+#define DEPTH_MAX 2048U
+#define EACH_BYTE 0x0101010101010101ULL
+
+struct parser {
+    const char *at;
+    const char *end;
+    const char *expected; /* after a failure: what should stand at `at`. NULL: memory ran out */
+    bool is_strict;       /* tn__json_load_strict() */
+};
+
+static const char shorter_array[] = "an array with fewer items";
+
+static void *fail(struct parser *parser, const char *expected)
+{
+    parser->expected = expected;
+    return NULL;
+}
+
+/* Skip `word` if it comes next. */
+static inline bool accept_word(struct parser *parser, const char *word)
+{
+    size_t length = strlen(word);
+    if ((size_t)(parser->end - parser->at) < length || memcmp(parser->at, word, length) != 0) {
+        return false;
+    }
+    parser->at += length;
+    return true;
+}
+
+/* Skip whitespace, and then `sign` if it comes next. */
+static bool accept_sign(struct parser *parser, char sign)
+{
+    parser->at = tn__etcd_json_skip_blanks(parser->at, parser->end);
+    bool is_next = parser->at < parser->end && *parser->at == sign;
+    parser->at += is_next;
+    return is_next;
+}
+
+/* ---- Strings --------------------------------------------------------------------------------- */
+
+/* Are these eight bytes ASCII, without a control character, a quote or a backslash? Each
+ * subtraction sets the top bit of a byte that is below its operand. */
+static bool are_literal(const char *at)
+{
+    uint64_t word;
+    memcpy(&word, at, sizeof(word));
+    uint64_t controls = word - EACH_BYTE * ' ';
+    uint64_t quotes = (word ^ EACH_BYTE * '"') - EACH_BYTE;
+    uint64_t backslashes = (word ^ EACH_BYTE * '\\') - EACH_BYTE;
+    return ((word | controls | quotes | backslashes) & EACH_BYTE * 0x80) == 0;
+}
+
+/* Skip the characters that stand for themselves in a string. */
+static const char *skip_literal(const char *at, const char *end)
+{
+    while (end - at >= 8 && are_literal(at)) {
+        at += 8;
+    }
+    size_t length = 1;
+    while (length > 0 && at < end && (uint8_t)*at >= ' ' && *at != '"' && *at != '\\') {
+        uint32_t character;
+        length = (uint8_t)*at < 0x80 ? 1 : tn__plain_decode(at, (size_t)(end - at), &character);
+        at += length;
+    }
+    return at;
+}
+
+/* The value of \uXXXX. 0: something else comes next. */
+static uint32_t parse_code_unit(struct parser *parser)
+{
+    if (parser->end - parser->at < 6 || !accept_word(parser, "\\u")) {
+        return 0;
+    }
+    uint32_t unit = 0;
+    for (uint32_t i = 0; i < 4; i++, parser->at++) {
+        uint32_t digit = (uint32_t)(*parser->at - '0');
+        uint32_t letter = (uint32_t)((*parser->at | 0x20) - 'a');
+        if (digit > 9 && letter > 5) {
+            return 0;
+        }
+        unit = unit << 4 | (digit <= 9 ? digit : 10 + letter);
+    }
+    return unit;
+}
+
+/* The character of the escape sequence at `at`, which has two bytes or more. 0: it is invalid. */
+static uint32_t parse_escape(struct parser *parser)
+{
+    static const uint8_t meanings[256] = {['"'] = '"',  ['\\'] = '\\', ['/'] = '/',  ['b'] = '\b',
+                                          ['f'] = '\f', ['n'] = '\n',  ['r'] = '\r', ['t'] = '\t'};
+    uint32_t character = meanings[(uint8_t)parser->at[1]];
+    if (character != 0) {
+        parser->at += 2;
+        return character;
+    }
+    character = parse_code_unit(parser);
+    if (character < 0xd800 || character > 0xdfff) {
+        return character;
+    }
+    uint32_t high = character - 0xd800; /* of a surrogate pair */
+    uint32_t low = parse_code_unit(parser) - 0xdc00;
+    return high < 0x400 && low < 0x400 ? 0x10000 + (high << 10 | low) : 0;
+}
+
+static char *put_utf8(char *to, uint32_t character)
+{
+    static const uint8_t first[] = {0, 0xc0, 0xe0, 0xf0};
+    uint32_t more = character < 0x80 ? 0 : character < 0x800 ? 1 : character < 0x10000 ? 2 : 3;
+    *to++ = (char)(first[more] | character >> 6 * more);
+    for (; more > 0; more--) {
+        *to++ = (char)(0x80 | (character >> 6 * (more - 1) & 0x3f));
+    }
+    return to;
+}
+
+/* The string from `at` to its closing `quote`. Only its escape sequences are not checked yet. */
+static json_t *unescape(struct parser *parser, const char *quote)
+{
+    char *bytes = malloc((size_t)(quote - parser->at));
+    if (bytes == NULL) {
+        return NULL;
+    }
+    char *to = bytes;
+    uint32_t character = 1;
+    while (parser->at < quote && character != 0) {
+        const char *escape = memchr(parser->at, '\\', (size_t)(quote - parser->at));
+        size_t length = (size_t)((escape != NULL ? escape : quote) - parser->at);
+        memcpy(to, parser->at, length);
+        to += length;
+        parser->at += length;
+        if (escape != NULL) {
+            character = parse_escape(parser);
+            to = put_utf8(to, character);
+        }
+    }
+    json_t *string = character != 0 ? json_stringn_nocheck(bytes, (size_t)(to - bytes))
+                                    : fail(parser, "a valid escape sequence other than \\u0000");
+    free(bytes);
+    return string;
+}
+
+/* `at` is after the opening quote. */
+static json_t *parse_string(struct parser *parser)
+{
+    const char *literal_end = skip_literal(parser->at, parser->end);
+    const char *quote = literal_end;
+    while (parser->end - quote >= 2 && *quote == '\\') {
+        quote = skip_literal(quote + 2, parser->end);
+    }
+    if (quote == parser->end || *quote != '"') {
+        parser->at = quote;
+        return fail(parser, "a closing quote, or UTF-8 without control characters");
+    }
+    json_t *string = quote == literal_end
+                         ? json_stringn_nocheck(parser->at, (size_t)(quote - parser->at))
+                         : unescape(parser, quote);
+    if (string != NULL) {
+        parser->at = quote + 1;
+    }
+    return string;
+}
+
+/* ---- Values ---------------------------------------------------------------------------------- */
+
+static json_t *parse_value(struct parser *parser, uint32_t depth);
+
+/* Add the next item to an array or object. jansson's functions fail for the value NULL. */
+static bool parse_item(struct parser *parser, json_t *container, uint32_t depth)
+{
+    if (json_is_array(container)) {
+        bool is_full = json_array_size(container) == TN_STORE_TXN_OPS_MAX;
+        json_t *item = is_full ? fail(parser, shorter_array) : parse_value(parser, depth);
+        return json_array_append_new(container, item) == 0;
+    }
+    json_t *key = accept_sign(parser, '"') ? parse_string(parser) : fail(parser, "a quoted key");
+    if (key == NULL) {
+        return false;
+    }
+    bool is_refused =
+        parser->is_strict && json_object_get(container, json_string_value(key)) != NULL;
+    json_t *value = is_refused                 ? fail(parser, "no duplicate key")
+                    : accept_sign(parser, ':') ? parse_value(parser, depth)
+                                               : fail(parser, "':'");
+    bool is_added = json_object_set_new_nocheck(container, json_string_value(key), value) == 0;
+    json_decref(key);
+    return is_added;
+}
+
+/* Fill `container` up to its closing bracket, and return it. A failure frees it. */
+static json_t *parse_items(struct parser *parser, json_t *container, char bracket, uint32_t depth)
+{
+    if (container == NULL || accept_sign(parser, bracket)) {
+        return container;
+    }
+    while (parse_item(parser, container, depth)) {
+        if (accept_sign(parser, bracket)) {
+            return container;
+        }
+        if (!accept_sign(parser, ',')) {
+            parser->expected = bracket == '}' ? "',' or '}'" : "',' or ']'";
+            break;
+        }
+    }
+    json_decref(container);
+    return NULL;
+}
+
+static json_t *parse_number(struct parser *parser)
+{
+    const char *start = parser->at;
+    json_t *number;
+    if (!tn__etcd_json_number(&parser->at, parser->end, &number)) {
+        return fail(parser, "a value");
+    }
+    if (!parser->is_strict || !json_is_array(number)) {
+        return number;
+    }
+    json_decref(number); /* it is no short integer, so jansson converts it */
+    number = json_loadb(start, (size_t)(parser->at - start), JSON_DECODE_ANY, NULL);
+    return number != NULL ? number : fail(parser, "a smaller number");
+}
+
+/* `depth`: the number of arrays and objects around the value. */
+static json_t *parse_value(struct parser *parser, uint32_t depth)
+{
+    if (depth == DEPTH_MAX) {
+        return fail(parser, "fewer levels of nesting");
+    }
+    if (accept_sign(parser, '{')) {
+        return parse_items(parser, json_object(), '}', depth + 1);
+    }
+    if (accept_word(parser, "[")) {
+        return parse_items(parser, json_array(), ']', depth + 1);
+    }
+    if (depth == 0) {
+        return fail(parser, "'{'");
+    }
+    if (accept_word(parser, "\"")) {
+        return parse_string(parser);
+    }
+    return accept_word(parser, "true")    ? json_true()
+           : accept_word(parser, "false") ? json_false()
+           : accept_word(parser, "null")  ? json_null()
+                                          : parse_number(parser);
+}
+
+static void describe_fault(const struct parser *parser, const char *text,
+                           struct tn__json_fault *fault)
+{
+    *fault = (struct tn__json_fault){"out of memory", parser->expected == shorter_array};
+    if (parser->expected != NULL) {
+        snprintf(fault->text, sizeof(fault->text), "at byte %td, expected %s",
+                 parser->at - text + 1, parser->expected);
+    }
+}
+
+json_t *tn__etcd_json_load(const char *text, size_t length, size_t *used,
+                           struct tn__json_fault *fault)
+{
+    struct parser parser = {.at = text, .end = text + length};
+    json_t *json = parse_value(&parser, 0);
+    *used = (size_t)(parser.at - text);
+    if (json == NULL) {
+        describe_fault(&parser, text, fault);
+    }
+    return json;
+}
+
+json_t *tn__json_load_strict(const char *text, size_t length, struct tn__json_fault *fault)
+{
+    struct parser parser = {.at = text, .end = text + length, .is_strict = true};
+    json_t *json = parse_value(&parser, 0);
+    if (json != NULL && tn__etcd_json_skip_blanks(parser.at, parser.end) != parser.end) {
+        json_decref(json);
+        json = fail(&parser, "the end of the body");
+    }
+    if (json == NULL) {
+        describe_fault(&parser, text, fault);
+    }
+    return json;
+}

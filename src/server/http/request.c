@@ -1,0 +1,411 @@
+/* The theory is in request.h. The grammar is http-parser's; here are the bounds and the pauses. */
+#include "server/http/request.h"
+
+#include <string.h>
+
+#include "common/base/assert.h"
+
+/* What a callback returns to end the parsing; 1 would mean something else after the head. */
+enum { STOP = -1 };
+
+static struct tn__http_request *request_of(http_parser *parser)
+{
+    struct tn__http_request *request = parser->data;
+    tn_assert(&request->parser == parser);
+    return request;
+}
+
+static void fail_request(struct tn__http_request *request, unsigned status, const char *reason)
+{
+    request->state = TN__HTTP_STATE_FAILED;
+    request->status = (uint16_t)status;
+    request->reason = reason;
+    request->keep_alive = false;
+}
+
+static int on_url(http_parser *parser, const char *bytes, size_t length)
+{
+    struct tn__http_request *request = request_of(parser);
+    if (length > TN__HTTP_TARGET_BYTES_MAX - request->target_length) {
+        fail_request(request, 413, "the request target is longer than 4096 bytes");
+        return STOP;
+    }
+    memcpy(request->target + request->target_length, bytes, length);
+    request->target_length += (uint32_t)length;
+    request->target[request->target_length] = '\0';
+    return 0;
+}
+
+static bool same_letters(const char *bytes, size_t length, const char *lower)
+{
+    for (size_t i = 0; i < length; i++) {
+        char c = bytes[i];
+        if (c >= 'A' && c <= 'Z') {
+            c = (char)(c - 'A' + 'a');
+        }
+        if (lower[i] == '\0' || c != lower[i]) {
+            return false;
+        }
+    }
+    return lower[length] == '\0';
+}
+
+/* A header's name may arrive in pieces. Names longer than `field` are counted, not kept. */
+static int on_header_field(http_parser *parser, const char *bytes, size_t length)
+{
+    struct tn__http_request *request = request_of(parser);
+    if (request->in_value) {
+        request->in_value = false;
+        request->field_length = 0;
+    }
+    size_t capacity = sizeof(request->field) - request->field_length;
+    size_t kept = length < capacity ? length : capacity;
+    memcpy(request->field + request->field_length, bytes, kept);
+    request->field_length += (uint32_t)kept;
+    return 0;
+}
+
+static uint8_t field_of(const struct tn__http_request *request)
+{
+    static const char *const names[TN__HTTP_FIELDS_END] = {
+        [TN__HTTP_FIELD_EXPECT] = "expect",
+        [TN__HTTP_FIELD_ACCEPT] = "accept",
+        [TN__HTTP_FIELD_HAS_LEADER] = "grpc-metadata-hasleader",
+        [TN__HTTP_FIELD_HOST] = "host",
+        [TN__HTTP_FIELD_ORIGIN] = "origin",
+        [TN__HTTP_FIELD_REQUESTED_WITH] = "x-requested-with",
+        [TN__HTTP_FIELD_AUTHORIZATION] = "authorization",
+        [TN__HTTP_FIELD_TOKEN] = "grpc-metadata-token",
+        [TN__HTTP_FIELD_TIMEOUT] = "grpc-timeout",
+    };
+    for (uint8_t i = 1; i < TN__HTTP_FIELDS_END; i++) {
+        if (same_letters(request->field, request->field_length, names[i])) {
+            return i;
+        }
+    }
+    return TN__HTTP_FIELD_ANOTHER;
+}
+
+/* Append to a kept value of TN__HTTP_ORIGIN_BYTES_MAX. The parser has taken leading white space. */
+static bool keep_value(char *value, const char *bytes, size_t length)
+{
+    size_t before = strlen(value);
+    if (length > TN__HTTP_ORIGIN_BYTES_MAX - before || memchr(bytes, '\0', length) != NULL) {
+        return false;
+    }
+    memcpy(value + before, bytes, length);
+    value[before + length] = '\0';
+    return true;
+}
+
+/* Append to a value of which the beginning is kept. */
+static void keep_beginning(char *value, size_t size, const char *bytes, size_t length)
+{
+    size_t before = strlen(value);
+    size_t room = size - 1 - before;
+    length = length < room ? length : room;
+    memcpy(value + before, bytes, length);
+    value[before + length] = '\0';
+}
+
+static int on_header_value(http_parser *parser, const char *bytes, size_t length)
+{
+    struct tn__http_request *request = request_of(parser);
+    if (!request->in_value) {
+        request->in_value = true;
+        request->field_kind = field_of(request);
+        bool single = request->field_kind >= TN__HTTP_FIELD_HOST;
+        if (single && request->given[request->field_kind]) {
+            fail_request(request, 400,
+                         "the request has the header Host, Origin, Authorization, "
+                         "Grpc-Metadata-Token or Grpc-Timeout twice");
+            return STOP;
+        }
+        request->given[request->field_kind] = true;
+    }
+    bool is_kept = true;
+    switch (request->field_kind) {
+    case TN__HTTP_FIELD_EXPECT: /* HTTP/1.1 defines only one expectation */
+        request->expects_continue = request->expects_continue || length > 0;
+        break;
+    case TN__HTTP_FIELD_ACCEPT:
+        keep_beginning(request->accept, sizeof(request->accept), bytes, length);
+        break;
+    case TN__HTTP_FIELD_HOST:
+        is_kept = keep_value(request->host, bytes, length);
+        break;
+    case TN__HTTP_FIELD_ORIGIN:
+        is_kept = keep_value(request->origin, bytes, length);
+        break;
+    case TN__HTTP_FIELD_AUTHORIZATION:
+        keep_beginning(request->authorization, sizeof(request->authorization), bytes, length);
+        break;
+    case TN__HTTP_FIELD_TOKEN:
+        keep_beginning(request->token, sizeof(request->token), bytes, length);
+        break;
+    case TN__HTTP_FIELD_HAS_LEADER:
+        keep_beginning(request->has_leader, sizeof(request->has_leader), bytes, length);
+        break;
+    case TN__HTTP_FIELD_TIMEOUT:
+        keep_beginning(request->timeout, sizeof(request->timeout), bytes, length);
+        break;
+    default:
+        break;
+    }
+    if (!is_kept) {
+        fail_request(request, 400, "the header Host or Origin is longer than 268 bytes");
+        return STOP;
+    }
+    return 0;
+}
+
+static void trim_end(char *value)
+{
+    size_t length = strlen(value);
+    while (length > 0 && (value[length - 1] == ' ' || value[length - 1] == '\t')) {
+        value[--length] = '\0';
+    }
+}
+
+static uint8_t method_of(unsigned method)
+{
+    switch (method) {
+    case HTTP_GET:
+        return TN__HTTP_GET;
+    case HTTP_HEAD:
+        return TN__HTTP_HEAD;
+    case HTTP_POST:
+        return TN__HTTP_POST;
+    default:
+        return TN__HTTP_OTHER;
+    }
+}
+
+static uint32_t body_limit(const struct tn__http_request *request)
+{
+    const char *large = request->large_paths;
+    return large != NULL && strncmp(request->target, large, strlen(large)) == 0
+               ? request->large_bytes_max
+               : TN__HTTP_BODY_BYTES_MAX;
+}
+
+static void fail_body(struct tn__http_request *request)
+{
+    fail_request(request, 413,
+                 body_limit(request) > TN__HTTP_BODY_BYTES_MAX
+                     ? "the body is larger than --max-request-bytes allows"
+                     : "the body is larger than 64 KiB");
+}
+
+/* The head is whole, and announces a body of so many bytes. False: that is too much. */
+static bool begin_body(struct tn__http_request *request, uint64_t announced)
+{
+    if (announced > body_limit(request)) {
+        fail_body(request);
+        return false;
+    }
+    trim_end(request->host);
+    trim_end(request->origin);
+    trim_end(request->authorization);
+    trim_end(request->token);
+    trim_end(request->timeout);
+    trim_end(request->has_leader);
+    request->body_bytes_max = (uint32_t)announced;
+    request->expects_continue = request->expects_continue && request->minor > 0 && announced > 0;
+    request->state = TN__HTTP_STATE_BODY;
+    return true;
+}
+
+static int on_request_headers(http_parser *parser)
+{
+    struct tn__http_request *request = request_of(parser);
+    if (parser->http_major != 1) {
+        fail_request(request, 400, "only HTTP/1.0 and HTTP/1.1 are supported");
+        return STOP;
+    }
+    bool chunked = (parser->flags & F_CHUNKED) != 0;
+    uint64_t announced = parser->content_length;
+    if (chunked) {
+        announced = body_limit(request);
+    } else if (announced == UINT64_MAX) {
+        announced = 0;
+    }
+    parser->upgrade = 0; /* an offer that is not taken up */
+    request->method = method_of(parser->method);
+    request->minor = (uint8_t)(parser->http_minor > 0);
+    request->keep_alive = http_should_keep_alive(parser) != 0;
+    if (!begin_body(request, announced)) {
+        return STOP;
+    }
+    http_parser_pause(parser, 1);
+    return 0;
+}
+
+static int on_request_body(http_parser *parser, const char *bytes, size_t length)
+{
+    struct tn__http_request *request = request_of(parser);
+    if (length > request->body_bytes_max - request->body_length) {
+        fail_body(request);
+        return STOP;
+    }
+    tn_assert(request->body != NULL && request->body_size >= request->body_bytes_max);
+    memcpy(request->body + request->body_length, bytes, length);
+    request->body_length += (uint32_t)length;
+    return 0;
+}
+
+static int on_request_complete(http_parser *parser)
+{
+    struct tn__http_request *request = request_of(parser);
+    tn_assert(request->state == TN__HTTP_STATE_BODY);
+    request->state = TN__HTTP_STATE_DONE;
+    http_parser_pause(parser, 1);
+    return 0;
+}
+
+static const http_parser_settings settings = {
+    .on_url = on_url,
+    .on_header_field = on_header_field,
+    .on_header_value = on_header_value,
+    .on_headers_complete = on_request_headers,
+    .on_body = on_request_body,
+    .on_message_complete = on_request_complete,
+};
+
+void tn__http_request_init(struct tn__http_request *request)
+{
+    /* The target is most of the struct, and on_url() terminates it. */
+    _Static_assert(sizeof(*request) - offsetof(struct tn__http_request, target) <
+                       sizeof(request->target) + _Alignof(struct tn__http_request),
+                   "the target is the last field");
+    memset(request, 0, offsetof(struct tn__http_request, target) + 1);
+    http_parser_init(&request->parser, HTTP_REQUEST);
+    request->parser.data = request;
+}
+
+/* What the parser says after a piece: fine, paused by us, failed by us, or not HTTP. */
+static void judge(struct tn__http_request *request)
+{
+    enum http_errno error = HTTP_PARSER_ERRNO(&request->parser);
+    if (request->state == TN__HTTP_STATE_FAILED || error == HPE_OK || error == HPE_PAUSED) {
+        return;
+    }
+    if (error == HPE_HEADER_OVERFLOW) {
+        fail_request(request, 413, "the request's headers are larger than 8 KiB");
+        return;
+    }
+    fail_request(request, 400, http_errno_description(error));
+}
+
+size_t tn__http_request_feed(struct tn__http_request *request, const char *bytes, size_t length)
+{
+    tn_assert(request->state == TN__HTTP_STATE_HEAD || request->state == TN__HTTP_STATE_BODY);
+    if (length == 0) {
+        return 0; /* to the parser no bytes would mean the end of the connection */
+    }
+    request->begun = true;
+    http_parser_pause(&request->parser, 0);
+    if (request->state == TN__HTTP_STATE_BODY) {
+        size_t used = http_parser_execute(&request->parser, &settings, bytes, length);
+        judge(request);
+        return used;
+    }
+    size_t room = TN__HTTP_HEAD_BYTES_MAX - request->head_bytes;
+    size_t piece = length < room ? length : room;
+    size_t used = http_parser_execute(&request->parser, &settings, bytes, piece);
+    judge(request);
+    request->head_bytes += (uint32_t)used;
+    tn_assert(request->head_bytes <= TN__HTTP_HEAD_BYTES_MAX);
+    if (request->state == TN__HTTP_STATE_HEAD && request->head_bytes == TN__HTTP_HEAD_BYTES_MAX) {
+        fail_request(request, 413, "the request's headers are larger than 8 KiB");
+    }
+    return used;
+}
+
+void tn__http_request_give_body(struct tn__http_request *request, char *body, size_t size)
+{
+    tn_assert(request->state == TN__HTTP_STATE_BODY);
+    tn_assert(size >= request->body_bytes_max);
+    request->body = body;
+    request->body_size = size;
+}
+
+void tn__http_request_next(struct tn__http_request *request)
+{
+    tn_assert(request->state == TN__HTTP_STATE_DONE);
+    const char *large_paths = request->large_paths;
+    uint32_t large_bytes_max = request->large_bytes_max;
+    tn__http_request_init(request);
+    request->large_paths = large_paths;
+    request->large_bytes_max = large_bytes_max;
+}
+
+/* ---- Requests of HTTP/2 ---------------------------------------------------------------------- */
+
+static bool is_word(struct tn__span span, const char *word)
+{
+    return span.count == strlen(word) && memcmp(span.at, word, span.count) == 0;
+}
+
+static void take_length(struct tn__http_request *request, struct tn__span value)
+{
+    bool is_valid = !request->has_length && value.count > 0 && value.count <= 18;
+    request->has_length = true;
+    for (size_t i = 0; i < value.count && is_valid; i++) {
+        is_valid = value.at[i] >= '0' && value.at[i] <= '9';
+        request->length = request->length * 10 + (uint8_t)(value.at[i] - '0');
+    }
+    if (!is_valid) {
+        fail_request(request, 400, "the header Content-Length must be one number");
+    }
+}
+
+void tn__http_request_take_header(struct tn__http_request *request, struct tn__span name,
+                                  struct tn__span value)
+{
+    tn_assert(request->state == TN__HTTP_STATE_HEAD);
+    const char *text = (const char *)value.at;
+    request->begun = true;
+    if (is_word(name, ":method")) {
+        request->method = is_word(value, "GET")    ? TN__HTTP_GET
+                          : is_word(value, "HEAD") ? TN__HTTP_HEAD
+                          : is_word(value, "POST") ? TN__HTTP_POST
+                                                   : TN__HTTP_OTHER;
+    } else if (is_word(name, ":path")) {
+        (void)on_url(&request->parser, text, value.count);
+    } else if (is_word(name, "content-length")) {
+        take_length(request, value);
+    } else if (!is_word(name, "host") || !is_word(value, request->host)) { /* else: a repetition */
+        name = is_word(name, ":authority") ? (struct tn__span){(const uint8_t *)"host", 4} : name;
+        (void)on_header_field(&request->parser, (const char *)name.at, name.count);
+        (void)on_header_value(&request->parser, text, value.count);
+    }
+}
+
+void tn__http_request_end_head(struct tn__http_request *request, bool has_body)
+{
+    tn_assert(request->state == TN__HTTP_STATE_HEAD);
+    request->begun = true;
+    (void)begin_body(request, !has_body             ? 0
+                              : request->has_length ? request->length
+                                                    : body_limit(request));
+}
+
+void tn__http_request_take_body(struct tn__http_request *request, const char *bytes, size_t length)
+{
+    tn_assert(request->state == TN__HTTP_STATE_BODY && length > 0);
+    if (request->has_length && length > request->length - request->body_length) {
+        fail_request(request, 400, "the body is longer than Content-Length says");
+    } else {
+        (void)on_request_body(&request->parser, bytes, length);
+    }
+}
+
+void tn__http_request_end_body(struct tn__http_request *request)
+{
+    tn_assert(request->state == TN__HTTP_STATE_BODY);
+    request->state = TN__HTTP_STATE_DONE;
+    if (request->has_length && request->body_length < request->length) {
+        fail_request(request, 400, "the body is shorter than Content-Length says");
+    }
+}

@@ -1,0 +1,295 @@
+/* See kv_browse.h.
+ *
+ * Think of the sizes of all keys, in key order, as laid end to end on a line. Each entry (a key or
+ * a folder) is then one interval of that line. A *probe* finds the entry at an offset of that line.
+ * Probing at the end of each entry lists all of them. Probing with a stride finds each entry that
+ * is at least as long as the stride. */
+#include "server/kv/kv_browse.h"
+
+#include "common/base/assert.h"
+#include "common/base/numbers.h"
+#include "server/kv/kv_range.h"
+#include "server/kv/kv_readable.h"
+
+/* A response ends early when its keys add up to this size. One key can be longer than that. */
+#define BROWSED_BYTES_MAX ((size_t)1 << 20)
+
+/* ---- Sizes ----------------------------------------------------------------------------------- */
+
+struct sized_entry {
+    struct tn__etcd_size size;
+    uint64_t begin; /* the entry's interval on the line is [begin, end) */
+    uint64_t end;
+    /* Like `begin`, but on the scale that includes history and deleted keys. */
+    uint64_t total_before;
+};
+
+struct sizing {
+    struct tn__kv_readable readable;
+    struct tn__arena *arena;
+    enum tn__kv_scale scale;
+    uint8_t delimiter;
+    uint32_t limit;
+    uint64_t stride; /* for a listing by size: the total divided by `limit` */
+    struct tn__etcd_sizes_response *response;
+    size_t paths_bytes; /* total length of the paths in the response */
+};
+
+static struct tn__etcd_size size_of_sum(struct tn__span path, struct tn__kv_sum sum)
+{
+    uint64_t alive = sum.weight.bytes[TN_KV_ALIVE];
+    return (struct tn__etcd_size){
+        .path = path,
+        .keys = sum.live,
+        .bytes = alive - sum.live * (TN_KV_KEY_BYTES + sizeof(struct tn__kv_version)),
+        .history_bytes = sum.weight.bytes[TN_KV_TOTAL] - alive,
+        .total_bytes = sum.weight.bytes[TN_KV_TOTAL],
+    };
+}
+
+/* The path of the deepest folder that contains both keys. */
+static struct tn__span common_folder(const struct tn__kv_key *a, const struct tn__kv_key *b,
+                                     uint8_t delimiter)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < a->count && i < b->count && a->bytes[i] == b->bytes[i]; i++) {
+        count = a->bytes[i] == delimiter ? i + 1 : count;
+    }
+    return (struct tn__span){a->bytes, count};
+}
+
+/* Find the entry at `offset`, within the folder whose path is `path_bytes` long. */
+static struct sized_entry probe_entry(const struct sizing *sizing, size_t path_bytes,
+                                      uint64_t offset)
+{
+    const struct tn__kv_readable *readable = &sizing->readable;
+    const struct tn__kv_key *key = tn__kv_readable_at(readable, sizing->scale, offset);
+    const uint8_t *delimiter =
+        memchr(key->bytes + path_bytes, sizing->delimiter, key->count - path_bytes);
+    struct tn__span path = {key->bytes,
+                            delimiter != NULL ? (size_t)(delimiter - key->bytes) + 1 : key->count};
+    struct tn__kv_sum before = tn__kv_readable_before(readable, path);
+    struct tn__kv_sum sum = {key->last->version > 0 ? 1 : 0, readable->store->keys.weight_of(key)};
+    if (delimiter != NULL) {
+        struct tn__arena scratch;
+        tn__arena_init(&scratch, readable->store->memory, SIZE_MAX);
+        struct tn__span end = tn__kv_prefix_end(path, &scratch);
+        sum = tn__kv_sum_minus(
+            end.count > 0 ? tn__kv_readable_before(readable, end) : readable->sum, before);
+        tn__arena_clear(&scratch);
+    }
+    uint64_t begin = before.weight.bytes[sizing->scale];
+    struct sized_entry entry = {size_of_sum(path, sum), begin,
+                                begin + sum.weight.bytes[sizing->scale],
+                                before.weight.bytes[TN_KV_TOTAL]};
+    tn_assert(entry.begin <= offset && offset < entry.end);
+    return entry;
+}
+
+/* Append an entry to the response. Its path is the longest one that contains all its keys. */
+static struct tn__etcd_size *list_entry(struct sizing *sizing, const struct sized_entry *entry)
+{
+    const struct tn__kv_readable *readable = &sizing->readable;
+    const struct tn__kv_key *first = tn__kv_readable_at(readable, TN_KV_TOTAL, entry->total_before);
+    const struct tn__kv_key *last = tn__kv_readable_at(
+        readable, TN_KV_TOTAL, entry->total_before + entry->size.total_bytes - 1);
+    struct tn__etcd_size *size = &sizing->response->entries.at[sizing->response->entries.count++];
+    *size = entry->size;
+    size->is_key = first == last;
+    size->path =
+        size->is_key ? tn__kv_key_span(first) : common_folder(first, last, sizing->delimiter);
+    size->mod_revision = size->is_key ? first->last->mod_revision : 0;
+    sizing->paths_bytes += size->path.count;
+    return size;
+}
+
+static void list_by_name(struct sizing *sizing, const struct sized_entry *folder)
+{
+    for (uint64_t offset = folder->begin; offset < folder->end;) {
+        const struct sized_entry entry = probe_entry(sizing, folder->size.path.count, offset);
+        if (sizing->response->entries.count == sizing->limit ||
+            sizing->paths_bytes > BROWSED_BYTES_MAX) {
+            sizing->response->next = entry.size.path;
+            return;
+        }
+        (void)list_entry(sizing, &entry);
+        offset = entry.end;
+    }
+}
+
+/* Probe with a stride, and keep the entries of at least `least` bytes, the largest first. Returns
+ * their number, or more than `capacity` if there are more. */
+static size_t find_large(const struct sizing *sizing, const struct sized_entry *folder,
+                         uint64_t stride, uint64_t least, struct sized_entry *found,
+                         size_t capacity)
+{
+    size_t count = 0;
+    for (uint64_t offset = folder->begin; offset < folder->end;) {
+        const struct sized_entry entry = probe_entry(sizing, folder->size.path.count, offset);
+        offset = tn__larger(entry.end, offset + stride);
+        if (entry.size.total_bytes < least) {
+            continue;
+        }
+        if (count == capacity) {
+            return count + 1;
+        }
+        size_t at = count++;
+        for (; at > 0 && found[at - 1].size.total_bytes < entry.size.total_bytes; at--) {
+            found[at] = found[at - 1];
+        }
+        found[at] = entry;
+    }
+    return count;
+}
+
+static void list_by_size(struct sizing *sizing, const struct sized_entry *folder, uint32_t depth)
+{
+    size_t capacity = depth == 0 ? sizing->limit : folder->size.total_bytes / sizing->stride;
+    struct sized_entry *found = tn__kv_take(sizing->arena, capacity * sizeof(*found));
+    size_t count = depth == 0 ? find_large(sizing, folder, 1, 1, found, capacity) : SIZE_MAX;
+    if (count > capacity) {
+        count = find_large(sizing, folder, sizing->stride, sizing->stride, found, capacity);
+    }
+    if (count == 0 && depth == 0 && capacity > 0) {
+        uint64_t samples = tn__smaller(capacity, TN_KV_SIZES_SAMPLES);
+        count =
+            find_large(sizing, folder, (folder->end + samples - 1) / samples, 1, found, capacity);
+    }
+    tn_assert(count <= capacity);
+    for (size_t i = 0; i < count && sizing->paths_bytes <= BROWSED_BYTES_MAX; i++) {
+        struct tn__etcd_size *size = list_entry(sizing, &found[i]);
+        size->depth = depth;
+        found[i].size.path = size->path;
+        if (!size->is_key && size->total_bytes > sizing->stride &&
+            depth + 1 < TN_KV_SIZES_DEPTH_MAX) {
+            list_by_size(sizing, &found[i], depth + 1);
+        }
+    }
+}
+
+enum tn__etcd_error tn__kv_sizes(struct tn__kv *kv, const struct tn__kv_client *client,
+                                 const struct tn__etcd_sizes_request *request,
+                                 struct tn__arena *arena, struct tn__etcd_sizes_response *response)
+{
+    struct sizing sizing = {
+        .arena = arena,
+        .scale = request->by_size ? TN_KV_TOTAL : TN_KV_ALIVE,
+        .delimiter = request->delimiter.count > 0 ? request->delimiter.at[0] : (uint8_t)'/',
+        .limit = request->limit,
+        .response = response,
+    };
+    tn_assert(request->limit <= TN_KV_SIZES_LIMIT_MAX);
+    enum tn__etcd_error error = tn__kv_readable_init(&sizing.readable, kv, client, request->prefix,
+                                                     request->from, request->end, arena);
+    if (error != TN_ETCD_ERROR_NONE) {
+        return error;
+    }
+    const struct sized_entry all = {size_of_sum(request->prefix, sizing.readable.sum), 0,
+                                    sizing.readable.sum.weight.bytes[sizing.scale], 0};
+    response->total = tn__kv_take(arena, sizeof(*response->total));
+    *response->total = all.size;
+    response->is_partial = !tn__kv_may_read_prefix(kv, client, request->prefix, arena);
+    if (request->limit == 0 || all.end == 0) {
+        return TN_ETCD_ERROR_NONE;
+    }
+    response->entries.at = tn__kv_take(arena, (size_t)request->limit * TN_KV_SIZES_DEPTH_MAX *
+                                                  sizeof(response->entries.at[0]));
+    sizing.stride = (all.end + request->limit - 1) / request->limit;
+    if (request->by_size) {
+        list_by_size(&sizing, &all, 0);
+    } else {
+        list_by_name(&sizing, &all);
+    }
+    return TN_ETCD_ERROR_NONE;
+}
+
+/* ---- Search ---------------------------------------------------------------------------------- */
+
+/* Comparing this many bytes counts as one unit of work. */
+#define SEARCHED_BYTES_PER_LOOK 256U
+
+static uint8_t fold_case(uint8_t byte)
+{
+    return byte >= 'A' && byte <= 'Z' ? (uint8_t)(byte - 'A' + 'a') : byte;
+}
+
+/* `*compared` is raised by the number of bytes that were compared. */
+static bool has_text(const struct tn__kv_key *key, struct tn__span text, uint64_t *compared)
+{
+    for (size_t at = 0; at + text.count <= tn__smaller(key->count, TN_KV_SEARCHED_BYTES_MAX);
+         at++) {
+        size_t same = 0;
+        while (same < text.count && fold_case(key->bytes[at + same]) == fold_case(text.at[same])) {
+            same += 1;
+        }
+        *compared += same + 1;
+        if (same == text.count) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Does the key end with the id of its lease, in hexadecimal? */
+static bool ends_with_lease(const struct tn__kv_key *key)
+{
+    int64_t lease = key->last->lease;
+    uint64_t rest = lease < 0 ? 0 - (uint64_t)lease : (uint64_t)lease;
+    static const uint8_t digits[] = "0123456789abcdef";
+    size_t at = key->count;
+    for (; rest != 0 && at > 0 && key->bytes[at - 1] == digits[rest % 16]; at--) {
+        rest /= 16;
+    }
+    return lease != 0 && rest == 0;
+}
+
+enum tn__etcd_error tn__kv_search(struct tn__kv *kv, const struct tn__kv_client *client,
+                                  const struct tn__etcd_search_request *request, uint32_t looks_max,
+                                  struct tn__arena *arena,
+                                  struct tn__etcd_search_response *response)
+{
+    struct tn__kv_readable readable;
+    enum tn__etcd_error error = tn__kv_readable_init(&readable, kv, client, request->prefix,
+                                                     request->from, (struct tn__span){0}, arena);
+    if (error != TN_ETCD_ERROR_NONE) {
+        return error;
+    }
+    response->keys.at = tn__kv_take(arena, TN_KV_SEARCH_KEYS_MAX * sizeof(response->keys.at[0]));
+    response->left = readable.sum.live;
+    uint64_t work = 0; /* in compared bytes */
+    size_t found_bytes = 0;
+    for (size_t i = 0; i < readable.parts.count && response->next.count == 0; i++) {
+        const struct tn__kv_readable_part *part = &readable.parts.at[i];
+        struct tn__kv_walk walk;
+        tn__kv_tree_seek(&kv->store->keys, tn__kv_key_place(part->from), &walk);
+        while (response->left > readable.sum.live - part->up_to.live) {
+            uint64_t passed = 0;
+            const struct tn__kv_key *key = tn__kv_tree_pass(&walk, NULL, INT64_MAX, &passed);
+            if (work >= (uint64_t)looks_max * SEARCHED_BYTES_PER_LOOK ||
+                response->keys.count == TN_KV_SEARCH_KEYS_MAX || found_bytes > BROWSED_BYTES_MAX) {
+                response->next = tn__kv_key_span(key);
+                break;
+            }
+            response->left -= 1;
+            work += SEARCHED_BYTES_PER_LOOK / 8;
+            if ((!request->only_locks || ends_with_lease(key)) &&
+                has_text(key, request->text, &work)) {
+                response->keys.at[response->keys.count++] = tn__kv_key_span(key);
+                found_bytes += key->count;
+            }
+        }
+    }
+    kv->store->counters.looks += work / SEARCHED_BYTES_PER_LOOK;
+    return TN_ETCD_ERROR_NONE;
+}
+
+/* ---- Rights ---------------------------------------------------------------------------------- */
+
+bool tn__kv_may_read_prefix(const struct tn__kv *kv, const struct tn__kv_client *client,
+                            struct tn__span prefix, struct tn__arena *arena)
+{
+    const struct tn__span zero = {(const uint8_t *)"", 1};
+    struct tn__span end = tn__kv_prefix_end(prefix, arena);
+    return tn__kv_may_read(kv, client, prefix.count > 0 ? prefix : zero,
+                           end.count > 0 ? end : zero) == TN_ETCD_ERROR_NONE;
+}

@@ -1,0 +1,230 @@
+/* The trials of etcd's server after the random faults: a change of the leader, a member that is
+ * alone or stalled, and a long command. */
+#include "common/base/assert.h"
+#include "common/base/random.h"
+#include "sim/simulation/simulation_internal.h"
+
+/* All members have all, are sure of the leases if they can be, and no slow write is left. */
+static bool is_whole(const struct tn__simulation *simulation)
+{
+    const struct tn__world *world = simulation->world;
+    tn_time soon = world->now + command_ns(&simulation->swarm);
+    bool is = tn__simulation_are_equal(simulation);
+    for (uint32_t i = 0; i < world->nodes_count && is; i++) {
+        const struct tn__world_process *process = &world->processes[i];
+        if (tn__world_stays_faulty(world, i)) {
+            continue;
+        }
+        for (uint32_t job = TN_JOB_WRITE; job < TN_JOBS_END; job++) {
+            is = is && (job == TN_JOB_SERVE || process->jobs[job].at <= soon);
+        }
+        is = is && (!tn__world_is_full(world, i) ||
+                    (tn__world_service(world, i)->service.is_open &&
+                     tn__service_is_sure(&tn__world_service(world, i)->service)));
+    }
+    return is;
+}
+
+static bool is_settled(const struct tn__simulation *simulation)
+{
+    return !tn__service_judge_has_lease(simulation->service, TN_SIM_TTL_MAX) &&
+           tn__service_judge_is_settled(simulation->service);
+}
+
+static bool have_callers_gone_on(const struct tn__simulation *simulation)
+{
+    return simulation->world->counts.answers >= simulation->answers + 8;
+}
+
+void tn__simulation_await_callers(struct tn__simulation *simulation, const char *rule)
+{
+    simulation->answers = simulation->world->counts.answers;
+    tn__service_clients_rest(simulation->callers, false);
+    await(simulation, PATIENCE_NS, have_callers_gone_on, rule,
+          "etcd's clients get no answers long after all faults have ended");
+}
+
+/* A restarted member and each peer exchange a handshake, which has their lease times (Q5). */
+static void connect_restarted(struct tn__world *world, uint32_t process)
+{
+    for (uint32_t peer = 0; peer < world->nodes_count; peer++) {
+        if (peer != process) {
+            tn__world_connect(world, process, peer);
+            tn__world_connect(world, peer, process);
+        }
+    }
+}
+
+/* Run until the orderly stop of the process has ended. */
+static void stop_member(struct tn__simulation *simulation, uint32_t process)
+{
+    struct tn__world *world = simulation->world;
+    tn_time until = world->now + stretched(simulation, 2 * TN_STOP_NS);
+    tn__world_close(world, process);
+    while (tn__world_is_up(world, process) && tn__world_step(world, until)) {
+    }
+    if (tn__world_is_up(world, process)) {
+        tn__world_object(world, process, "restart", "an orderly stop does not end in time");
+        tn__world_crash(world, process, TN_SIM_DISK_PROCESS_ONLY, 0);
+    }
+}
+
+/* The judge sees to it that this prolongs no lease. */
+static void change_leader(struct tn__simulation *simulation, uint32_t process)
+{
+    struct tn__world *world = simulation->world;
+    tn__service_clients_rest(simulation->callers, true);
+    run_for(simulation, tn__random_below(&world->random, TN_SIM_TTL_MAX * TN_SECOND / 2));
+    tn_time restart_ns = stretched(simulation, table_of(simulation)->restart_wait_ns) +
+                         command_ns(&simulation->swarm);
+    if (simulation->swarm.trial == TN_TRIAL_RESTART) {
+        stop_member(simulation, process);
+        run_for(simulation, restart_ns);
+    } else if (simulation->swarm.trial == TN_TRIAL_ROLLING) {
+        stop_member(simulation, process);
+        tn_assert(tn__world_start(world, process) == TN_OK);
+        connect_restarted(world, process);
+        tn_maybe(comes_true(simulation, restart_ns, is_whole));
+    }
+    tn__service_judge_unsettle(simulation->service);
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        tn__world_hand_over(world, i, 0, world->processes[process].id);
+    }
+}
+
+/* The judge sees to it that the member's clients do not wait in silence, and get no old answers. */
+static void hinder(struct tn__simulation *simulation, uint32_t process)
+{
+    struct tn__world *world = simulation->world;
+    enum tn__trial trial = simulation->swarm.trial;
+    tn_time span = stretched(simulation, 4 * table_of(simulation)->proposer_ns + 7 * TN_SECOND);
+    tn__service_judge_calm(simulation->service, false);
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        if (i != process && trial != TN_TRIAL_STALL) {
+            tn__world_pause(world, i);
+        }
+    }
+    if (trial == TN_TRIAL_COLD) {
+        tn__world_crash(world, process, TN_SIM_DISK_PROCESS_ONLY, 0);
+        tn_assert(tn__world_start(world, process) == TN_OK);
+    }
+    tn__world_service(world, process)->is_stalled = trial != TN_TRIAL_ALONE;
+    run_for(simulation, TN_SECOND);
+    tn__service_clients_rest(simulation->callers, trial == TN_TRIAL_STALL);
+    run_for(simulation, span - TN_SECOND);
+    tn__service_clients_rest(simulation->callers, true);
+    tn__world_service(world, process)->is_stalled = false;
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        tn__world_resume(world, i, false);
+    }
+    if (trial == TN_TRIAL_COLD) {
+        connect_restarted(world, process); /* the frozen peers could not answer earlier */
+    }
+    tn__simulation_await_equality(simulation, is_whole, "converged");
+    tn__service_judge_calm(simulation->service, true);
+}
+
+static void set_stepping(struct tn__world *world, uint32_t process, bool takes_steps)
+{
+    struct tn__world_service *host = tn__world_service(world, process);
+    if (host != NULL) {
+        host->is_stalled = host->takes_steps = takes_steps;
+    }
+}
+
+/* The judge sees to it that all clients may wait. */
+static void execute_slowly(struct tn__simulation *simulation, uint32_t process)
+{
+    struct tn__world *world = simulation->world;
+    tn_time span = stretched(simulation, 2 * table_of(simulation)->proposer_ns + 8 * TN_SECOND);
+    /* Until the cluster has been steady for two ticks, a member may still answer "no leader". */
+    run_for(simulation, stretched(simulation, table_of(simulation)->proposer_ns + 2 * TN_SECOND) +
+                            command_ns(&simulation->swarm));
+    tn__service_judge_calm(simulation->service, false);
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        set_stepping(world, i, true);
+    }
+    run_for(simulation, 2 * TN_SECOND);
+    /* A stalled executor retries within a second. The steps must go on until then: a real command
+     * is executed with its last step, and a leader without progress gives way. */
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        struct tn__world_service *host = tn__world_service(world, i);
+        if (host != NULL) {
+            host->is_stalled = i == process;
+        }
+    }
+    run_for(simulation, TN_SECOND);
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        set_stepping(world, i, i == process);
+    }
+    tn__service_clients_rest(simulation->callers, true);
+    run_for(simulation, span);
+    set_stepping(world, process, false);
+    tn__simulation_await_equality(simulation, is_whole, "converged");
+    run_for(simulation, stretched(simulation, 3 * TN_SECOND)); /* Y10 */
+    tn__service_judge_calm(simulation->service, true);
+}
+
+void tn__simulation_compare_stores(struct tn__simulation *simulation, const char *rule)
+{
+    tn__service_clients_rest(simulation->callers, true);
+    tn__simulation_await_equality(simulation, tn__simulation_are_equal, rule);
+    if (!has_failed(simulation)) {
+        tn__service_judge_stores(simulation->service);
+    }
+}
+
+/* A full member without a lasting fault, drawn. TN_WORLD_NONE: changes have left only a full member
+ * whose fault does not show yet, so there is no trial. */
+static uint32_t draw_sound_server(struct tn__world *world)
+{
+    uint32_t first = tn__world_someone(world, &world->random);
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        uint32_t process = (first + i) % world->nodes_count;
+        if (tn__world_service(world, process) != NULL && !tn__world_stays_faulty(world, process)) {
+            return process;
+        }
+    }
+    return TN_WORLD_NONE;
+}
+
+/* A frame is lost only with its connection. Without a new one, a proposal that was forwarded in it
+ * would keep its place for four election timeouts (N4).
+ * Where a lasting fault allows no new connection, the old one ends. */
+static void end_lost_forwards(struct tn__simulation *simulation)
+{
+    struct tn__world *world = simulation->world;
+    for (uint32_t i = 0; i < world->nodes_count * world->nodes_count; i++) {
+        uint32_t process = i / world->nodes_count;
+        uint32_t peer = i % world->nodes_count;
+        if (process != peer) {
+            tn__world_connect(world, process, peer);
+            tn__faults_end_silent_connection(simulation->faults, process, peer);
+        }
+    }
+}
+
+void tn__simulation_try_store(struct tn__simulation *simulation)
+{
+    struct tn__world *world = simulation->world;
+    end_lost_forwards(simulation);
+    tn__simulation_await_equality(simulation, is_whole, "converged");
+    tn__service_judge_calm(simulation->service, true);
+    tn__simulation_await_callers(simulation, "liveness");
+    uint32_t process = draw_sound_server(world);
+    if (has_failed(simulation)) {
+        return;
+    }
+    if (process == TN_WORLD_NONE) {
+        tn__service_clients_rest(simulation->callers, true);
+    } else if (simulation->swarm.trial == TN_TRIAL_LONG) {
+        execute_slowly(simulation, process);
+    } else if (simulation->swarm.trial <= TN_TRIAL_HAND_OVER) {
+        change_leader(simulation, process);
+    } else {
+        hinder(simulation, process);
+    }
+    await(simulation, PATIENCE_NS, is_settled, "liveness", "etcd's clients still wait");
+    tn__service_judge_calm(simulation->service, false);
+    tn__simulation_compare_stores(simulation, "converged");
+}
