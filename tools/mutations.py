@@ -233,7 +233,7 @@ class Bench:
                 stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
                 env=dict(os.environ, CMOCKA_TEST_ABORT="1", TMPDIR=temporary,
                          TN_SOURCE_DIR=str(self.root), TN_BUILD_DIR=str(build)),
-                start_new_session=True)
+                process_group=0)  # a new session would escape `nice`, where Linux has autogroups
             _, seconds = runner.wait_with_usage(process, WAIT_SECONDS_MAX + limit)
             runner.kill_group(process.pid)
         return process.returncode, seconds
