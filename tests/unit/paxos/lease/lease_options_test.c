@@ -114,12 +114,77 @@ static void the_digest_tells_durations_and_drift_apart(void **state)
     assert_int_not_equal(digest, tn_lease_durations_digest(&table, 500));
 }
 
+static struct tn_lease_options largest(void)
+{
+    return (struct tn_lease_options){.members = {1},
+                                     .members_count = TN_MEMBERS_MAX,
+                                     .restart_word = 1,
+                                     .tables_count = TN_TABLES_MAX,
+                                     .tables[0] = {.proposer_ns = TN_DURATION_NS_MAX,
+                                                   .acceptor_ns = 2 * TN_DURATION_NS_MAX,
+                                                   .renew_ns = TN_DURATION_NS_MAX - 1,
+                                                   .resend_ns = TN_DURATION_NS_MAX - 1,
+                                                   .back_off_ns = TN_DURATION_NS_MAX,
+                                                   .hand_over_ns = 365 * TN_DURATION_NS_MAX,
+                                                   .names_max = TN_NAMES_MAX,
+                                                   .observe = TN_OBSERVE_RETURNING},
+                                     .tables[1].proposer_ns = TN_DURATION_NS_MIN};
+}
+
+#define one_more_is_refused(field, part)                                                           \
+    do {                                                                                           \
+        struct tn_lease_options beyond = largest();                                                \
+        beyond.tables[0].field++;                                                                  \
+        complete_and_expect(beyond, part);                                                         \
+    } while (0)
+
+static void each_option_is_accepted_up_to_its_limit(void **state)
+{
+    (void)state;
+    struct tn_lease_options options = largest();
+    assert_int_equal(tn_lease_options_complete(&options, NULL, 0), TN_OK);
+    one_more_is_refused(proposer_ns, "It must be from 1ms to 1 day");
+    one_more_is_refused(acceptor_ns, "(acceptor_ns) must be at most 2 days");
+    one_more_is_refused(renew_ns, "renew_ns");
+    one_more_is_refused(resend_ns, "resend_ns");
+    one_more_is_refused(back_off_ns, "back_off_ns");
+    one_more_is_refused(hand_over_ns, "hand_over_ns");
+    one_more_is_refused(names_max, "names_max");
+    one_more_is_refused(observe, "observe");
+    options = good();
+    options.voters = 8;
+    complete_and_expect(options, "voters");
+    options.restart_word = 0;
+    complete_and_expect(options, "restart_word");
+    options = good();
+    options.members_count = 0;
+    complete_and_expect(options, "members_count");
+    options.members_count = options.self = 2;
+    complete_and_expect(options, "self");
+}
+
+static void zero_means_the_default_that_the_header_names(void **state)
+{
+    (void)state;
+    struct tn_lease_options options = good();
+    options.voters = 6;
+    assert_int_equal(tn_lease_options_complete(&options, NULL, 0), TN_OK);
+    assert_int_equal(options.configuration, 0); /* this node does not vote */
+    assert_int_equal(options.tables[0].renew_ns, 10 * TN_SECOND / 3);
+    assert_int_equal(options.tables[0].resend_ns, 10 * TN_SECOND / 16);
+    assert_int_equal(options.tables[0].back_off_ns, 10 * TN_SECOND / 20);
+    assert_int_equal(options.tables[0].hand_over_ns, 100 * TN_SECOND);
+    assert_int_equal(options.tables[0].contended_max, 4096);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(T2_T3_hold_by_default_at_every_drift),
         cmocka_unit_test(every_fault_is_named),
         cmocka_unit_test(the_digest_tells_durations_and_drift_apart),
+        cmocka_unit_test(each_option_is_accepted_up_to_its_limit),
+        cmocka_unit_test(zero_means_the_default_that_the_header_names),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

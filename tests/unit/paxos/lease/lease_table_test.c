@@ -267,6 +267,19 @@ static void L1_a_new_name_knows_nothing_of_the_one_before_in_its_slot(void **sta
     free(table);
 }
 
+static void names_with_equal_hashes_stay_apart(void **state)
+{
+    (void)state;
+    struct tn__lease_table *table = make_table(ROOM);
+    const struct tn__lease_key keys[] = {{"ab", 2, 7}, {"ac", 2, 7}, {"ab", 1, 7}};
+    for (uint32_t i = 0; i < 3; i++) {
+        assert_int_equal(tn__lease_table_find(table, keys[i]), TN__SLOT_NONE);
+        uint32_t slot = tn__lease_table_add(table, keys[i], (struct tn_ballot){0}, 1);
+        assert_int_equal(tn__lease_table_find(table, keys[i]), slot);
+    }
+    free(table);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -274,6 +287,7 @@ int main(void)
         cmocka_unit_test(queues_give_the_earliest_first),
         cmocka_unit_test(names_that_share_a_place_in_the_index_are_all_found),
         cmocka_unit_test(L1_a_new_name_knows_nothing_of_the_one_before_in_its_slot),
+        cmocka_unit_test(names_with_equal_hashes_stay_apart),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
