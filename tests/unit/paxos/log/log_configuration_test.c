@@ -251,6 +251,20 @@ static void G2_random_histories_give_each_slot_the_configuration_of_the_model(vo
     }
 }
 
+static void a_full_list_drops_its_oldest_configuration(void **state)
+{
+    (void)state;
+    struct tn_log_configurations configurations = beginning(7, 4);
+    for (uint32_t version = 2; version <= TN_LOG_CONFIGURATIONS_MAX + 1; version++) {
+        struct tn_log_value value = change(version, 7);
+        assert_true(tn__log_configuration_learn(&configurations, 4ULL * version, &value));
+    }
+    assert_int_equal(configurations.count, TN_LOG_CONFIGURATIONS_MAX);
+    for (uint32_t i = 0; i < TN_LOG_CONFIGURATIONS_MAX; i++) {
+        assert_int_equal(configurations.list[i].version, i + 2);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -263,6 +277,7 @@ int main(void)
         cmocka_unit_test(N2_a_majority_is_of_the_voters_and_by_identity),
         cmocka_unit_test(a_trimmed_list_still_knows_what_lies_above),
         cmocka_unit_test(G2_random_histories_give_each_slot_the_configuration_of_the_model),
+        cmocka_unit_test(a_full_list_drops_its_oldest_configuration),
     };
     return cmocka_run_group_tests_name("log_configuration", tests, NULL, NULL);
 }

@@ -406,6 +406,76 @@ static void E7_a_new_leader_waits_for_no_read_lease(void **state)
     cluster_free(cluster);
 }
 
+static void R1_a_member_asks_for_no_lease_that_it_could_not_use(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(4);
+    cluster->nodes[1].reads_count = 1;
+    cluster_step(cluster, 1,
+                 &(struct tn_log_event){.kind = TN_LOG_EVENT_READ, .number = 1, .token = 1});
+    cluster_event(cluster, 2, TN_LOG_EVENT_STORE_FULL, 1);
+    cluster_read(cluster, 2);
+    assert_int_equal(cluster_mails(cluster, TN_LOG_LEASE_ASK), 0);
+    for (uint32_t damaged = 0; damaged <= 1; damaged++) {
+        cluster_crash(cluster, 3);
+        cluster->nodes[3].votes_less = 2 * damaged;
+        cluster->nodes[3].options.majority_reads = !damaged;
+        log_cluster_start(cluster, 3);
+        cluster_run(cluster, cluster->now + 100 * MS);
+        cluster_read(cluster, 3);
+        assert_int_equal(cluster_mails(cluster, TN_LOG_LEASE_ASK), 0);
+    }
+    cluster_free(cluster);
+}
+
+static void R6_only_holders_are_asked_to_end_their_leases_and_only_once(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(3);
+    hold(cluster, 1);
+    hold(cluster, 2);
+    cluster_event(cluster, 1, TN_LOG_EVENT_LET_GO, 0); /* it has never led */
+    cluster_event(cluster, 0, TN_LOG_EVENT_LET_GO, 0);
+    cluster_event(cluster, 0, TN_LOG_EVENT_LET_GO, 0);
+    assert_int_equal(cluster_mails(cluster, TN_LOG_LEASE_END), 2);
+    cluster_repeat(cluster, 0);
+    cluster_deliver_all(cluster);
+    assert_int_equal(cluster_count(cluster, 0, TN_LOG_NOTICE_LEASES_ENDED), 1);
+    cluster_free(cluster);
+
+    cluster = led(3);
+    cluster_event(cluster, 0, TN_LOG_EVENT_LET_GO, 0);
+    assert_int_equal(cluster->mail_count, 0);
+    assert_false(reads_alone(cluster, 0));
+    cluster_free(cluster);
+}
+
+static bool gets_lease(struct log_cluster *cluster)
+{
+    uint64_t before = cluster_counters(cluster, 0).read_leases;
+    cluster_forge(cluster, 1, 0, &(struct tn_log_message){.kind = TN_LOG_LEASE_ASK, .id = 1});
+    return cluster_counters(cluster, 0).read_leases > before;
+}
+
+static void R2_a_bar_doubles_up_to_eight_seconds_and_is_short_again_after_a_good_while(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(3);
+    const tn_time bars_ms[] = {250, 500, 1000, 2000, 4000, 8000, 8000, 250};
+    for (uint32_t i = 0; i < 8; i++) {
+        cluster_run(cluster, cluster->now + (i == 7 ? 32 * TN_SECOND : 0));
+        assert_true(gets_lease(cluster));
+        cluster_propose(cluster, 0, 1);
+        cluster_deliver(cluster, cluster_find(cluster, TN_LOG_ACCEPT, 0, 2));
+        cluster_deliver(cluster, cluster_find(cluster, TN_LOG_ACCEPTED, 2, 0));
+        cluster->now += 16 * MS; /* eight times the 2 ms that commits may wait on average */
+        cluster_run(cluster, cluster->now + bars_ms[i] * MS - 1);
+        assert_false(gets_lease(cluster));
+        cluster->now++;
+    }
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -427,6 +497,10 @@ int main(void)
         cmocka_unit_test(E5_a_holder_that_lost_a_vote_reads_what_was_proposed_when_it_asked),
         cmocka_unit_test(E6_a_removed_holder_is_waited_for),
         cmocka_unit_test(E7_a_new_leader_waits_for_no_read_lease),
+        cmocka_unit_test(R1_a_member_asks_for_no_lease_that_it_could_not_use),
+        cmocka_unit_test(R6_only_holders_are_asked_to_end_their_leases_and_only_once),
+        cmocka_unit_test(
+            R2_a_bar_doubles_up_to_eight_seconds_and_is_short_again_after_a_good_while),
     };
     return cmocka_run_group_tests_name("log_holders", tests, NULL, NULL);
 }

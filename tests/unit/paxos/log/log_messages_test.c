@@ -259,6 +259,138 @@ static void ceph_flaw_7_whatever_a_peer_sends_nothing_is_asserted_on(void **stat
     }
 }
 
+#define SLOT_MAX (1ULL << 62)
+
+/* Each row is sent by member 1 to a follower. A ballot of {0} stands for the sender's own. */
+static void each_field_is_accepted_up_to_its_limit(void **state)
+{
+    (void)state;
+    const struct tn_log_value noop = {.kind = TN_LOG_VALUE_NOOP};
+    const struct tn_log_ballot some = {.attempt = 1, .node = 1};
+#define PAYLOAD(length)                                                                            \
+    {                                                                                              \
+        .kind = TN_LOG_VALUE_PAYLOAD, .bytes = (length), .digest = 9                               \
+    }
+#define CHANGE(...)                                                                                \
+    {                                                                                              \
+        .kind = TN_LOG_VALUE_CONFIGURATION, .voters = 7, .version = 2, __VA_ARGS__                 \
+    }
+    const struct {
+        bool is_sound;
+        struct tn_log_message message;
+        struct tn_log_entry entry;
+    } rows[] = {
+        {false, {.kind = 0}, {0}},
+        {false, {.kind = TN_LOG_CHECKPOINT_ASK}, {0}},
+        {false, {.kind = TN_LOG_CLOSING}, {0}},
+        {true, {.kind = TN_LOG_READ, .retained = SLOT_MAX, .count = TN_LOG_RUN_MAX}, {0}},
+        {false, {.kind = TN_LOG_READ, .retained = SLOT_MAX + 1}, {0}},
+        {false, {.kind = TN_LOG_READ, .count = TN_LOG_RUN_MAX + 1}, {0}},
+        {true, {.kind = TN_LOG_HEARTBEAT, .count = TN_LOG_RUN_MAX + 1}, {0}},
+        {false, {.kind = TN_LOG_READ, .checksum_slot = 1}, {0}},
+        {false, {.kind = TN_LOG_READ, .promised.reserved = 1}, {0}},
+        {false, {.kind = TN_LOG_READ, .ballot = {.node = 2, .reserved = 1}}, {0}},
+        {true, {.kind = TN_LOG_READ, .promised = {.token = TN_COUNTER_MAX}}, {0}},
+        {false, {.kind = TN_LOG_READ, .promised = {.token = TN_COUNTER_MAX + 1}}, {0}},
+        {true, {.kind = TN_LOG_READ, .promised = {.attempt = 1U << 28}}, {0}},
+        {false, {.kind = TN_LOG_READ, .promised = {.token = 1, .attempt = (1U << 28) + 1}}, {0}},
+        {false, {.kind = TN_LOG_PREPARE}, {0}},
+        {false, {.kind = TN_LOG_ABORT}, {0}},
+        {false, {.kind = TN_LOG_LEASE_GRANT, .ballot = some}, {0}},
+        {false, {.kind = TN_LOG_LEASE_END, .ballot = some}, {0}},
+        {true, {.kind = TN_LOG_ACCEPTED, .slot = 1, .slot_end = 2}, {0}},
+        {false, {.kind = TN_LOG_ACCEPTED, .slot_end = 2}, {0}},
+        {false, {.kind = TN_LOG_FETCH, .slot_end = 2}, {0}},
+        {true, {.kind = TN_LOG_ASSIGNED, .id = 1, .count = 1}, {0}},
+        {false, {.kind = TN_LOG_ASSIGNED, .id = 1}, {0}},
+        {false, {.kind = TN_LOG_REFUSED, .count = 1}, {0}},
+        {false, {.kind = TN_LOG_FORWARD, .id = 1}, {0}},
+        {false, {.kind = TN_LOG_FORWARD}, {.value = PAYLOAD(1)}},
+        {false, {.kind = TN_LOG_FORWARD, .id = 1}, {.value = noop}},
+        {true, {.kind = TN_LOG_FORWARD, .id = 1}, {.value = PAYLOAD(TN_PAYLOAD_BYTES_MAX)}},
+        {false, {.kind = TN_LOG_FORWARD, .id = 1}, {.value = PAYLOAD(TN_PAYLOAD_BYTES_MAX + 1)}},
+        {true, {.kind = TN_LOG_FORWARD, .id = 1}, {.value = CHANGE(.mode = TN_LOG_MODE_FREE)}},
+        {false, {.kind = TN_LOG_FORWARD, .id = 1}, {.value = CHANGE(.mode = 3)}},
+        {false, {.kind = TN_LOG_FORWARD, .id = 1}, {.value = CHANGE(.bytes = 1)}},
+        {true, {.kind = TN_LOG_FETCHED}, {SLOT_MAX - 1, some, noop}},
+        {false, {.kind = TN_LOG_FETCHED}, {SLOT_MAX, some, noop}},
+        {false, {.kind = TN_LOG_FETCHED}, {.slot = 4, .value = noop}},
+        {true, {.kind = TN_LOG_PROMISE}, {4, some, noop}},
+        {false, {.kind = TN_LOG_PROMISE}, {.slot = 4, .value = noop}},
+        {false, {.kind = TN_LOG_HEARTBEAT}, {4, some, noop}},
+    };
+    struct log_cluster *cluster = led();
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct tn_log_message message = rows[i].message;
+        message.ballot = message.ballot.node != 0 ? message.ballot : ballot_of(cluster, 1, 0);
+        message.entries_count = rows[i].entry.value.kind != TN_LOG_VALUE_NONE;
+        uint64_t before = cluster_counters(cluster, 2).malformed;
+        cluster_forge_entries(cluster, 1, 2, &message, &rows[i].entry);
+        if (cluster_counters(cluster, 2).malformed != before + !rows[i].is_sound) {
+            fail_msg("row %zu", i);
+        }
+        assert_true(cluster_keeps_what_it_shows(cluster, 2));
+    }
+    cluster_free(cluster);
+}
+
+static void an_ignored_value_is_given_back_to_the_caller(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led();
+    const struct tn_log_entry entry = {4, ballot_of(cluster, 0, 1), PAYLOAD(1)};
+    struct tn_log_message accept = {.kind = TN_LOG_ACCEPT, .entries_count = 1};
+    const uint64_t tokens[] = {0, TN_COUNTER_MAX + 1}; /* below the promise, and too high */
+    for (uint32_t i = 0; i < 2; i++) {
+        accept.ballot = ballot_of(cluster, 1, tokens[i]);
+        cluster_forge_entries(cluster, 1, 2, &accept, &entry);
+        assert_true(cluster_keeps_what_it_shows(cluster, 2));
+    }
+    assert_int_equal(cluster_mails(cluster, TN_LOG_ABORT), 1);
+    assert_int_equal(cluster_counters(cluster, 2).aborts, 1);
+    accept.ballot = ballot_of(cluster, 2, 2);
+    cluster_forge_entries(cluster, 2, 2, &accept, &entry); /* from itself */
+    assert_true(cluster_keeps_what_it_shows(cluster, 2));
+    const struct tn_log_message fetched = {.kind = TN_LOG_FETCHED, .entries_count = 1};
+    cluster_forge_entries(cluster, 1, 0, &fetched, &entry); /* at the leader */
+    assert_true(cluster_keeps_what_it_shows(cluster, 0));
+
+    cluster_event(cluster, 2, TN_LOG_EVENT_STORE_FULL, 1);
+    cluster_event(cluster, 1, TN_LOG_EVENT_WRITE_FAILED, 0);
+    accept.ballot = entry.ballot;
+    for (uint32_t node = 1; node <= 2; node++) {
+        cluster_forge_entries(cluster, 0, node, &accept, &entry);
+        cluster_forge_entries(cluster, 0, node, &fetched, &entry);
+        assert_true(cluster_keeps_what_it_shows(cluster, node));
+        assert_int_equal(log_cluster_status(cluster, node).proposed, 3);
+    }
+    cluster_propose(cluster, 1, 1); /* it has stopped */
+    assert_int_equal(cluster->nodes[1].proposals[1].reason, TN_LOG_REASON_STOPPED);
+    assert_true(cluster_keeps_what_it_shows(cluster, 1));
+    cluster_free(cluster);
+}
+
+static void a_member_does_not_answer_its_own_requests(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led();
+    const uint8_t kinds[] = {TN_LOG_PREPARE, TN_LOG_HEARTBEAT, TN_LOG_FETCH,    TN_LOG_READ,
+                             TN_LOG_RESOLVE, TN_LOG_RECALL,    TN_LOG_LEASE_ASK};
+    for (size_t i = 0; i < sizeof(kinds); i++) {
+        const struct tn_log_message message = {.kind = kinds[i],
+                                               .ballot = ballot_of(cluster, 0, 2),
+                                               .slot = 4,
+                                               .slot_end = 5,
+                                               .id = 1};
+        uint64_t steps = cluster->steps;
+        cluster_forge(cluster, 0, 0, &message);
+        assert_int_equal(cluster->steps, steps + 1); /* an answer to itself would be another */
+        assert_int_equal(cluster->mail_count, 0);
+        assert_int_equal(log_cluster_status(cluster, 0).state, TN_LOG_STATE_ACTIVE);
+    }
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -269,6 +401,9 @@ int main(void)
         cmocka_unit_test(one_ballot_and_slot_have_one_value),
         cmocka_unit_test(an_earlier_incarnation_is_late_and_nothing_more),
         cmocka_unit_test(ceph_flaw_7_whatever_a_peer_sends_nothing_is_asserted_on),
+        cmocka_unit_test(each_field_is_accepted_up_to_its_limit),
+        cmocka_unit_test(an_ignored_value_is_given_back_to_the_caller),
+        cmocka_unit_test(a_member_does_not_answer_its_own_requests),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

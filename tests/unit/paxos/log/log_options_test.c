@@ -114,12 +114,57 @@ static void at_most_fifteen_vote(void **state)
     assert_int_equal(options.voters, 0xfffe);
 }
 
+static void the_limits_themselves_are_accepted(void **state)
+{
+    (void)state;
+    struct tn_log_options most = {.nodes = {1},
+                                  .nodes_count = TN_LOG_NODES_MAX,
+                                  .voters = 0x7fff,
+                                  .group = TN_GROUP_ID_MAX,
+                                  .window_slots = TN_LOG_WINDOW_MAX,
+                                  .retain_slots = 1U << 20,
+                                  .waiting_max = 1U << 24,
+                                  .heartbeat_ns = TN_DURATION_NS_MAX,
+                                  .idle_heartbeat_ns = TN_DURATION_NS_MAX,
+                                  .restart_word = UINT64_MAX - 1};
+    assert_int_equal(tn_log_options_complete(&most, NULL, 0), TN_OK);
+    most.unfounded = 1;
+    refused(most, "unfounded");
+    most.nodes_count--;
+    assert_int_equal(tn_log_options_complete(&most, NULL, 0), TN_OK);
+    most.unfounded = 2;
+    refused(most, "unfounded");
+    most.unfounded = 0;
+    most.restart_word++;
+    refused(most, "restart_word");
+    most.retain_slots *= 2;
+    refused(most, "retain_slots");
+    most.retain_slots = 3 * TN_LOG_WINDOW_MAX;
+    refused(most, "retain_slots");
+
+    struct tn_log_options options = three();
+    options.window_slots = TN_LOG_WINDOW_MAX;
+    assert_int_equal(tn_log_options_complete(&options, NULL, 0), TN_OK);
+    assert_int_equal(options.retain_bytes, 64U << 20);
+    assert_int_equal(options.waiting_bytes, 64U << 20);
+    assert_int_equal(options.idle_heartbeat_ns, TN_SECOND);
+    assert_int_equal(options.back_off_ns, 100 * TN_MILLISECOND);
+    assert_int_equal(options.drift_ppm, 500);
+    options = three();
+    options.learners = 7;
+    refused(options, "there must be voters");
+    options.nodes[3] = 4;
+    options.self = 3;
+    refused(options, "self");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(zero_means_the_default_that_the_header_names),
         cmocka_unit_test(what_cannot_work_is_refused_with_the_field_in_the_sentence),
         cmocka_unit_test(at_most_fifteen_vote),
+        cmocka_unit_test(the_limits_themselves_are_accepted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,10 +7,7 @@
 
 #include <cmocka.h>
 
-#include "support/log_cluster.h"
-
-#define FAR (3600 * TN_SECOND)
-#define MS TN_MILLISECOND
+#include "support/log_tap.h"
 
 static struct log_cluster *led(uint32_t nodes)
 {
@@ -433,6 +430,32 @@ static void V4_without_its_promise_it_never_votes_again_and_still_learns(void **
     cluster_free(cluster);
 }
 
+/* Members 0 and 1 have accepted a value that loses its slot. Member 0 learns the winner. If it then
+ * named its former ballot, member 1 would commit the loser. */
+static void C1_a_former_leader_does_not_answer_a_read_under_its_ballot(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(5, NULL);
+    cluster->cut = 4 | 8 | 16;
+    cluster_propose(cluster, 0, 1);
+    cluster_pass(cluster, 0);
+    cluster->cut = 1 | 2;
+    cluster_tenure(cluster, 0, 0, 0);
+    cluster_tenure(cluster, 2, 2, FAR);
+    cluster_propose(cluster, 2, 1);
+    cluster_pass(cluster, 0);
+    cluster->cut = 2;
+    cluster_pass(cluster, TN_SECOND);
+    assert_int_equal(cluster->nodes[0].committed, 1);
+
+    cluster->cut = 4 | 8 | 16;
+    cluster_read(cluster, 1);
+    cluster_deliver(cluster, cluster_find(cluster, TN_LOG_READ, 1, 0));
+    cluster_deliver(cluster, cluster_find(cluster, TN_LOG_READ_ANSWER, 0, 1));
+    assert_int_equal(cluster->nodes[1].committed, 0);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -454,6 +477,7 @@ int main(void)
         cmocka_unit_test(W3_before_a_damaged_member_votes_again_its_disk_says_how_far_it_has_all),
         cmocka_unit_test(W3_a_vote_under_way_cannot_choose_what_its_voter_has_lost),
         cmocka_unit_test(V4_without_its_promise_it_never_votes_again_and_still_learns),
+        cmocka_unit_test(C1_a_former_leader_does_not_answer_a_read_under_its_ballot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

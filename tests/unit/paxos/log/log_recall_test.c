@@ -242,6 +242,22 @@ static void N4_no_forward_goes_to_the_former_process_of_a_new_leader(void **stat
     expect_all_in_order(cluster, MS);
 }
 
+/* Each process numbers its values from 1. */
+static void N8_the_order_of_forwards_holds_after_a_restart_of_their_sender(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(TN_FEATURE_RECALLS);
+    cluster_propose(cluster, 1, 5);
+    cluster_run(cluster, cluster->now + TN_SECOND);
+    cluster_crash(cluster, 1);
+    log_cluster_start(cluster, 1);
+    cluster_run(cluster, cluster->now + TN_SECOND);
+    cluster_propose(cluster, 1, 1);
+    drop_first(cluster, TN_LOG_FORWARD);
+    cluster_propose(cluster, 1, 1);
+    expect_all_in_order(cluster, 2 * TN_SECOND);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -257,6 +273,7 @@ int main(void)
         cmocka_unit_test(N4_the_log_is_kept_for_the_outcome_of_a_forward_for_a_limited_time),
         cmocka_unit_test(N4_a_member_that_is_stuck_does_not_renew_its_hold_on_the_log),
         cmocka_unit_test(N4_no_forward_goes_to_the_former_process_of_a_new_leader),
+        cmocka_unit_test(N8_the_order_of_forwards_holds_after_a_restart_of_their_sender),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

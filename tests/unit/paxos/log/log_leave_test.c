@@ -1,0 +1,318 @@
+/* A member that stops leading, closes the group, crashes, or loses its place (log_leave.h). */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "common/node_base/feature_level.h"
+#include "paxos/log/log_leave.h"
+#include "paxos/log/log_progress.h"
+#include "support/log_tap.h"
+
+static void report_left(struct log_cluster *cluster, uint32_t node, uint32_t member,
+                        enum tn__log_left how)
+{
+    cluster_step(cluster, node,
+                 &(struct tn_log_event){.kind = TN_LOG_EVENT_LEFT, .from = member, .number = how});
+}
+
+static void report_crash(struct log_cluster *cluster, uint32_t node, uint32_t member)
+{
+    cluster_step(
+        cluster, node,
+        &(struct tn_log_event){.kind = TN_LOG_EVENT_CRASHED,
+                               .from = member,
+                               .restart_word = cluster->nodes[member].options.restart_word});
+}
+
+static void free_place(struct log_cluster *cluster, uint32_t node, uint32_t member)
+{
+    cluster_step(cluster, node,
+                 &(struct tn_log_event){.kind = TN_LOG_EVENT_MEMBER, .from = member});
+}
+
+static void N10_a_tenure_ends_a_drain_but_a_closed_member_leads_no_more(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    assert_false(tn__log_is_draining(LOG(0)));
+    tn__log_drain(LOG(0));
+    assert_true(tn__log_is_draining(LOG(0)));
+    cluster_propose(cluster, 0, 1);
+    cluster_tenure(cluster, 0, 1, FAR);
+    cluster_pass(cluster, 0);
+    assert_int_equal(cluster->committed, 1);
+
+    tn__log_close(LOG(0));
+    tn__log_drain(LOG(0));
+    assert_false(tn__log_is_draining(LOG(0)));
+    cluster_pass(cluster, 0);
+    cluster_tenure(cluster, 0, 2, FAR);
+    cluster_propose(cluster, 0, 1);
+    cluster_pass(cluster, 0);
+    assert_int_equal(log_cluster_status(cluster, 0).state, TN_LOG_STATE_FOLLOWER);
+    cluster_tenure(cluster, 0, 0, 0);
+    cluster_tenure(cluster, 1, 3, FAR);
+    cluster_pass(cluster, 0);
+    assert_int_equal(cluster->committed, 2); /* it still forwards */
+    cluster_free(cluster);
+}
+
+static void N1_a_retired_leader_goes_on_under_its_ballot_if_its_tenure_is_renewed(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    cluster_propose(cluster, 0, 1);
+    cluster_tenure(cluster, 0, 0, 0);
+    cluster_tenure(cluster, 0, 1, cluster->now);
+    cluster_tenure(cluster, 0, 0, FAR);
+    assert_int_equal(log_cluster_status(cluster, 0).state, TN_LOG_STATE_FOLLOWER);
+    assert_int_equal(cluster_counters(cluster, 0).expired, 1);
+    cluster_tenure(cluster, 0, 1, FAR);
+    assert_int_equal(cluster_mails(cluster, TN_LOG_HEARTBEAT), 2);
+    cluster_event(cluster, 0, TN_LOG_EVENT_LEADER, 1); /* the own tenure counts */
+    assert_int_equal(log_cluster_status(cluster, 0).leader, 1);
+    assert_int_equal(log_cluster_status(cluster, 0).state, TN_LOG_STATE_UPDATING);
+    assert_int_equal(cluster_counters(cluster, 0).prepares, 1);
+    cluster_free(cluster);
+}
+
+static void N10_a_leader_that_closes_gets_no_forward_until_it_sends_a_heartbeat(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    struct log_tap tap = {.from = 1, .to = 1, .loses[1] = KIND(HEARTBEAT)};
+    cluster->level = TN_FEATURE_RECALLS;
+    tap_begin(cluster, &tap);
+    report_left(cluster, 1, 0, TN__LOG_LEFT_CLOSING);
+    cluster_propose(cluster, 1, 1);
+    cluster_pass(cluster, 500 * MS);
+    cluster_propose(cluster, 0, 1); /* an Accept may be older than the CLOSING */
+    cluster_pass(cluster, 0);
+    assert_int_equal(tap.count[TN_LOG_FORWARD], 0);
+    tap.loses[1] = 0;
+    cluster_pass(cluster, TN_SECOND);
+    assert_int_equal(cluster->committed, 2);
+    cluster_free(cluster);
+}
+
+static void N4_a_forward_to_a_former_leader_is_lost_when_no_answer_can_come(void **state)
+{
+    (void)state;
+    const tn_time waits[] = {200 * MS, TN_STOP_NS, 0}; /* it is silent, has released, has crashed */
+    for (uint32_t i = 0; i < 3; i++) {
+        struct log_cluster *cluster = cluster_led(3, NULL);
+        cluster->level = TN_FEATURE_RECALLS;
+        cluster_crash(cluster, 0);
+        cluster_propose(cluster, 1, 1);
+        if (waits[i] == 0) {
+            report_crash(cluster, 1, 0);
+            assert_int_equal(log_cluster_status(cluster, 1).leader, 0);
+        } else {
+            report_left(cluster, 1, 0, i == 0 ? TN__LOG_LEFT_SILENT : TN__LOG_LEFT_RELEASED);
+        }
+        cluster_tenure(cluster, 2, 2, FAR);
+        if (waits[i] != 0) {
+            cluster_pass(cluster, waits[i] - 1);
+        }
+        assert_int_equal(cluster->nodes[1].proposals[1].fate, CLUSTER_ASKED);
+        cluster_pass(cluster, 1);
+        assert_int_equal(cluster->nodes[1].proposals[1].fate, CLUSTER_LOST);
+        cluster_free(cluster);
+    }
+}
+
+static void N4_only_a_free_group_loses_a_forward_without_a_next_leader(void **state)
+{
+    (void)state;
+    for (uint32_t is_free = 0; is_free <= 1; is_free++) {
+        struct log_cluster *cluster = is_free ? cluster_led_freely() : cluster_led(3, NULL);
+        cluster_crash(cluster, 0);
+        cluster_propose(cluster, 1, 1);
+        report_left(cluster, 1, 0, TN__LOG_LEFT_SILENT);
+        cluster_pass(cluster, 200 * MS - 1);
+        assert_int_equal(cluster->nodes[1].proposals[1].fate, CLUSTER_ASKED);
+        cluster_pass(cluster, 1);
+        assert_int_equal(cluster->nodes[1].proposals[1].fate,
+                         is_free ? CLUSTER_LOST : CLUSTER_ASKED);
+        cluster_propose(cluster, 1, 1);
+        assert_int_equal(tn__log_is_proposer(LOG(1)), is_free); /* it waits for no election time */
+        cluster_free(cluster);
+    }
+}
+
+static void
+N8_a_new_leader_of_a_free_group_holds_its_values_back_for_an_earlier_forward(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led_freely();
+    cluster_crash(cluster, 0);
+    cluster_propose(cluster, 1, 1);
+    report_left(cluster, 1, 0, TN__LOG_LEFT_SILENT);
+    cluster_propose(cluster, 1, 2);
+    cluster_pass(cluster, 200 * MS - 1);
+    assert_int_equal(log_cluster_status(cluster, 1).state, TN_LOG_STATE_ACTIVE);
+    assert_int_equal(cluster->committed, 1);
+    cluster_pass(cluster, 1);
+    assert_int_equal(cluster->committed, 3);
+    cluster_free(cluster);
+}
+
+static void N4_a_learner_of_a_free_group_prefers_a_voter_that_has_not_left(void **state)
+{
+    (void)state;
+    for (uint32_t stays = 0; stays < 3; stays++) { /* 2: both voters have left */
+        struct log_cluster *cluster = cluster_new(
+            3,
+            &(struct tn_log_options){.mode = TN_LOG_MODE_FREE, .window_slots = 16, .learners = 4});
+        struct log_tap tap = {.from = 2, .to = 3, .loses = {~0U, ~0U}};
+        cluster_read(cluster, 2); /* so it has heard of both */
+        cluster_pass(cluster, 0);
+        tap_begin(cluster, &tap);
+        if (stays != 0) {
+            report_left(cluster, 2, 0, TN__LOG_LEFT_CLOSING);
+        }
+        if (stays != 1) {
+            report_left(cluster, 2, 1, TN__LOG_LEFT_SILENT);
+        }
+        cluster_propose(cluster, 2, 1);
+        cluster_pass(cluster, 200 * MS);
+        cluster_fire(cluster, 2);
+        assert_sent_at(tap, TN_LOG_FORWARD, stays == 2 ? 200 : 0);
+        assert_int_equal(tap.last[TN_LOG_FORWARD].to, stays == 1 ? 2 : 1);
+        cluster_free(cluster);
+    }
+}
+
+static void a_free_place_is_neither_the_leader_nor_asked_for_slots(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(4, NULL);
+    struct log_tap tap = {.from = 3, .to = 1, .loses[3] = ~0U};
+    cluster_event(cluster, 3, TN_LOG_EVENT_CONNECTED, 0);
+    cluster_propose(cluster, 3, 1);
+    cluster_drop_all(cluster);
+    tap_begin(cluster, &tap);
+    free_place(cluster, 3, 0);
+    assert_int_equal(cluster->nodes[3].proposals[1].fate, CLUSTER_LOST);
+    cluster_event(cluster, 3, TN_LOG_EVENT_CONNECTED, 1);
+    assert_int_equal(cluster_mails(cluster, TN_LOG_FETCH), 1); /* it awaits no answer from there */
+    const struct tn_log_message news = {.kind = TN_LOG_READ_ANSWER, .committed = 1};
+    for (uint32_t i = 0; i < 8; i++) {
+        cluster_pass(cluster, 20 * TN_SECOND);
+        cluster_forge(cluster, 1, 3, &news);
+        tn__log_poll(LOG(3), 7);
+    }
+    assert_int_equal(tap.count[TN_LOG_FETCH], 0);
+    cluster_free(cluster);
+}
+
+static void an_event_about_the_own_place_or_an_unknown_one_changes_nothing(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led_freely();
+    cluster_pass(cluster, 100 * MS);
+    tn_time deadline = tn_log_deadline(LOG(1));
+    for (uint32_t member = 1; member <= 3; member += 2) {
+        cluster_event(cluster, 1, TN_LOG_EVENT_CONNECTED, member);
+        report_left(cluster, 1, member, TN__LOG_LEFT_SILENT);
+    }
+    cluster_event(cluster, 1, TN_LOG_EVENT_LEADER, 2); /* no lease elects this group's leader */
+    assert_int_equal(log_cluster_status(cluster, 1).leader, 1);
+    assert_int_equal(tn_log_deadline(LOG(1)), deadline);
+    cluster_event(cluster, 1, TN_LOG_EVENT_WRITE_FAILED, 0);
+    cluster_event(cluster, 1, TN_LOG_EVENT_CONNECTED, 2); /* it has stopped */
+    assert_int_equal(cluster->mail_count, 0);
+    cluster_free(cluster);
+}
+
+/* Member 1 refuses the present ballot of member 0. */
+static void refuse(struct log_cluster *cluster, uint8_t kind, struct tn_log_ballot promised)
+{
+    const struct tn_log_message refusal = {
+        .kind = kind, .ballot = log_cluster_status(cluster, 0).ballot, .promised = promised};
+    cluster_forge(cluster, 1, 0, &refusal);
+}
+
+static void the_wait_after_a_lost_attempt_doubles_four_times_at_most(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_new(3, NULL);
+    cluster->cut = 4 | 2;
+    cluster_tenure(cluster, 0, 1, FAR);
+    tn_time longest = 0;
+    for (uint32_t i = 0; i < 40; i++) {
+        struct tn_log_ballot higher = log_cluster_status(cluster, 0).ballot;
+        higher.node = 2;
+        refuse(cluster, TN_LOG_ABORT, higher);
+        tn_time begin = cluster->now;
+        for (uint32_t k = 0; k < 4 && log_cluster_status(cluster, 0).ballot.node == 0; k++) {
+            cluster_run(cluster, tn_log_deadline(LOG(0))); /* polls have timers, too */
+        }
+        tn_time wait = cluster->now - begin;
+        assert_true(wait < (100 * MS) << (i < 4 ? i : 4));
+        longest = wait > longest ? wait : longest;
+        assert_int_equal(cluster_counters(cluster, 0).prepares, i + 2);
+    }
+    assert_true(longest > 800 * MS);
+    cluster_free(cluster);
+}
+
+static void
+V1_a_leader_outlasts_refusals_that_name_no_higher_ballot_and_reports_a_second_process(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    struct tn_log_ballot other = log_cluster_status(cluster, 0).ballot;
+    refuse(cluster, TN_LOG_ABORT, other);
+    refuse(cluster, TN_LOG_SUGGEST, cluster_ballot(cluster, 1, 0));
+    other.restart_word -= 1ULL << 32; /* an earlier start */
+    refuse(cluster, TN_LOG_SUGGEST, other);
+    assert_null(cluster_last(cluster, 0, TN_LOG_NOTICE_INCIDENT));
+    other.restart_word += (1ULL << 32) - 1;
+    refuse(cluster, TN_LOG_SUGGEST, other);
+    assert_int_equal(cluster_count(cluster, 0, TN_LOG_NOTICE_INCIDENT), 1);
+    assert_int_equal(log_cluster_status(cluster, 0).state, TN_LOG_STATE_ACTIVE);
+    assert_int_equal(cluster_counters(cluster, 0).preempted, 0);
+    cluster_free(cluster);
+}
+
+static void C1_a_waiter_is_reported_once_and_only_to_a_leader_that_was_heard(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(4, NULL);
+    cluster_event(cluster, 1, TN_LOG_EVENT_AWAITED, 0);
+    cluster_event(cluster, 0, TN_LOG_EVENT_AWAITED, 1);
+    cluster_event(cluster, 2, TN_LOG_EVENT_LEADER, 1);
+    cluster_event(cluster, 2, TN_LOG_EVENT_AWAITED, 1);
+    cluster_event(cluster, 3, TN_LOG_EVENT_WRITE_FAILED, 0);
+    cluster_event(cluster, 3, TN_LOG_EVENT_AWAITED, 1);
+    assert_int_equal(cluster->mail_count, 0);
+    cluster_event(cluster, 1, TN_LOG_EVENT_AWAITED, 1);
+    cluster_event(cluster, 1, TN_LOG_EVENT_AWAITED, 1);
+    assert_int_equal(cluster_mails(cluster, TN_LOG_HEARTBEAT_ANSWER), 1);
+    cluster_free(cluster);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(N10_a_tenure_ends_a_drain_but_a_closed_member_leads_no_more),
+        cmocka_unit_test(N1_a_retired_leader_goes_on_under_its_ballot_if_its_tenure_is_renewed),
+        cmocka_unit_test(N10_a_leader_that_closes_gets_no_forward_until_it_sends_a_heartbeat),
+        cmocka_unit_test(N4_a_forward_to_a_former_leader_is_lost_when_no_answer_can_come),
+        cmocka_unit_test(N4_only_a_free_group_loses_a_forward_without_a_next_leader),
+        cmocka_unit_test(
+            N8_a_new_leader_of_a_free_group_holds_its_values_back_for_an_earlier_forward),
+        cmocka_unit_test(N4_a_learner_of_a_free_group_prefers_a_voter_that_has_not_left),
+        cmocka_unit_test(a_free_place_is_neither_the_leader_nor_asked_for_slots),
+        cmocka_unit_test(an_event_about_the_own_place_or_an_unknown_one_changes_nothing),
+        cmocka_unit_test(the_wait_after_a_lost_attempt_doubles_four_times_at_most),
+        cmocka_unit_test(
+            V1_a_leader_outlasts_refusals_that_name_no_higher_ballot_and_reports_a_second_process),
+        cmocka_unit_test(C1_a_waiter_is_reported_once_and_only_to_a_leader_that_was_heard),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,246 @@
+/* Which committed values a log machine keeps in memory and in the store, and how its rings grow. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include <stdlib.h>
+#include <string.h>
+
+#include <tenure/error.h>
+
+#include "paxos/log/log_enlarge.h"
+#include "paxos/log/log_prefetch.h"
+#include "paxos/log/log_share.h"
+#include "paxos/log/log_stored.h"
+#include "support/log_tap.h"
+
+#define VALUE_COST (100 + TN_VALUE_OVERHEAD_BYTES)
+
+/* The member has the slots from `first` to `last` in memory, and no other committed ones. */
+static void assert_keeps(struct log_cluster *cluster, uint32_t node, uint64_t first, uint64_t last)
+{
+    struct tn_log_value value;
+    for (uint64_t slot = 1; slot <= last + 1; slot++) {
+        assert_int_equal(tn_log_value(LOG(node), slot, &value),
+                         first <= slot && slot <= last ? TN_OK : TN_ERROR_NOT_FOUND);
+    }
+    assert_int_equal(tn__log_kept_bytes(LOG(node)), (last + 1 - first) * VALUE_COST);
+    assert_true(cluster_keeps_what_it_shows(cluster, node));
+}
+
+static void commit_singly(struct log_cluster *cluster, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        cluster_propose(cluster, 0, 1);
+        cluster_pass(cluster, 2 * TN_SECOND);
+    }
+}
+
+static void a_follower_keeps_a_few_values_and_the_leader_those_that_a_member_lacks(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    commit_singly(cluster, 10);
+    assert_keeps(cluster, 0, 9, 10);
+    assert_keeps(cluster, 1, 6, 10);
+    cluster->cut = 4;
+    commit_singly(cluster, 10);
+    assert_keeps(cluster, 0, 10, 20);
+    assert_keeps(cluster, 1, 16, 20);
+    cluster_propose(cluster, 0, 1); /* a value that is only accepted is not shown */
+    assert_keeps(cluster, 0, 10, 20);
+    cluster_free(cluster);
+}
+
+static void the_options_and_the_share_bound_what_is_kept_for_a_member(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster =
+        cluster_led(3, &(struct tn_log_options){.window_slots = 16, .retain_bytes = 600});
+    cluster->cut = 4;
+    commit_singly(cluster, 10);
+    assert_keeps(cluster, 0, 5, 10);
+    tn__log_set_share(LOG(0), 3 * VALUE_COST);
+    cluster_fire(cluster, 0);
+    assert_keeps(cluster, 0, 8, 10);
+    cluster_event(cluster, 0, TN_LOG_EVENT_WRITE_FAILED, 0);
+    tn__log_set_share(LOG(0), VALUE_COST);
+    cluster_fire(cluster, 0);
+    assert_keeps(cluster, 0, 10, 10);
+    cluster_free(cluster);
+}
+
+static void values_that_no_member_lacks_get_a_small_part_of_the_share(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    tn__log_set_share(LOG(0), 1000 * VALUE_COST);
+    tn__log_set_share(LOG(1), 2 * 4096 * VALUE_COST);
+    commit_singly(cluster, 10);
+    assert_keeps(cluster, 0, 11, 10);
+    assert_keeps(cluster, 1, 9, 10);
+    cluster->cut = 4;
+    commit_singly(cluster, 3);
+    assert_keeps(cluster, 0, 11, 13);
+    cluster_free(cluster);
+}
+
+static void a_value_stays_in_memory_until_it_is_durable(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    tn__log_set_share(LOG(0), 0);
+    cluster->slow_disks = true;
+    cluster_propose(cluster, 0, 3);
+    cluster_deliver_all(cluster);
+    cluster_write_done(cluster, 1);
+    cluster_write_done(cluster, 2);
+    cluster_deliver_all(cluster);
+    assert_keeps(cluster, 0, 1, 3);
+    cluster_write_done(cluster, 0);
+    assert_keeps(cluster, 0, 4, 3);
+    cluster_free(cluster);
+}
+
+static void a_restart_reads_half_a_ring_of_committed_values(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    cluster_propose(cluster, 0, 50);
+    cluster_pass(cluster, TN_SECOND);
+    cluster_event(cluster, 1, TN_LOG_EVENT_RETAIN, TN__LOG_RETAIN_ALL);
+    cluster_crash(cluster, 1);
+    log_cluster_start_unconnected(cluster, 1);
+    assert_keeps(cluster, 1, 19, 50);
+    cluster_free(cluster);
+}
+
+static uint64_t writes_for(struct log_cluster *cluster, enum tn_log_event_kind kind, uint64_t slot)
+{
+    uint64_t before = cluster->nodes[1].written;
+    cluster_event(cluster, 1, kind, slot);
+    return cluster->nodes[1].written - before;
+}
+
+static void K1_a_record_names_the_committed_slots_before_the_store_drops_any(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    assert_int_equal(writes_for(cluster, TN_LOG_EVENT_DISCARD, 0), 0);
+    commit_singly(cluster, 5);
+    assert_int_equal(writes_for(cluster, TN_LOG_EVENT_RETAIN, 0), 1);
+    assert_int_equal(cluster->nodes[1].disk->committed, 5);
+    assert_int_equal(writes_for(cluster, TN_LOG_EVENT_RETAIN, 3), 1);
+    assert_int_equal(writes_for(cluster, TN_LOG_EVENT_RETAIN, 3), 0);
+    assert_int_equal(writes_for(cluster, TN_LOG_EVENT_RETAIN, TN__LOG_RETAIN_ALL), 1);
+    assert_int_equal(log_cluster_status(cluster, 1).retained, 3);
+    assert_int_equal(tn_log_passed(LOG(1)), 0);
+    cluster_event(cluster, 1, TN_LOG_EVENT_STORE_FULL, 1);
+    assert_int_equal(writes_for(cluster, TN_LOG_EVENT_RETAIN, TN__LOG_RETAIN_ALL), 0);
+    assert_int_equal(writes_for(cluster, TN_LOG_EVENT_STORE_FULL, 0), 0);
+
+    assert_int_equal(writes_for(cluster, TN_LOG_EVENT_DISCARD, 0), 1); /* G10 */
+    assert_int_equal(cluster->nodes[1].disk->passed, 5);
+    assert_int_equal(tn_log_passed(LOG(1)), 5);
+    assert_int_equal(log_cluster_status(cluster, 1).retained, 6);
+    cluster_event(cluster, 1, TN_LOG_EVENT_WRITE_FAILED, 0);
+    assert_int_equal(writes_for(cluster, TN_LOG_EVENT_RETAIN, TN__LOG_RETAIN_ALL), 0);
+    cluster_free(cluster);
+}
+
+static void enlarge(struct cluster_node *node)
+{
+    size_t bytes = tn__log_enlarged_size(node->log);
+    tn__log_options_fit_window(&node->options, 64);
+    assert_int_equal(bytes, tn_log_size(&node->options));
+    struct tn_log *larger = tn__log_enlarge(memset(aligned_alloc(64, bytes), 0, bytes), node->log);
+    free(node->log);
+    node->log = larger;
+    assert_int_equal(tn__log_enlarged_size(larger), 0);
+    assert_int_equal(tn_log_deadline(larger), 0);
+}
+
+static void G7_a_machine_moves_to_larger_rings_with_its_slots_proposals_and_reads(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(
+        3, &(struct tn_log_options){.window_slots = 8, .retain_slots = 16, .waiting_max = 128});
+    assert_int_equal(tn__log_enlarged_size(LOG(0)), 0);
+    cluster_propose_configuration(
+        cluster, 0, &(struct tn_log_value){.voters = 7, .version = 2, .window_slots = 64});
+    cluster_propose(cluster, 0, 40);
+    cluster_pass(cluster, TN_SECOND);
+    cluster->slow_disks = true;
+    cluster_propose(cluster, 0, 100);
+    cluster_propose(cluster, 1, 10);
+    cluster_deliver_all(cluster);
+    uint64_t read = cluster_read(cluster, 2);
+    uint64_t committed = cluster->committed;
+    assert_true(log_cluster_status(cluster, 0).proposed <= committed + 16);
+    for (uint32_t i = 0; i < 3; i++) {
+        enlarge(&cluster->nodes[i]);
+    }
+    cluster_fire(cluster, 0);
+    assert_int_equal(log_cluster_status(cluster, 0).proposed, committed + 64);
+    cluster_pass(cluster, TN_SECOND);
+    assert_true(cluster_agrees(cluster, committed + 110));
+    assert_true(cluster->nodes[2].reads[read].done);
+    cluster_free(cluster);
+}
+
+static void a_later_entry_from_the_disk_replaces_an_earlier_one_of_its_slot(void **state)
+{
+    (void)state;
+    struct tn_log_options options = {
+        .nodes = {1}, .nodes_count = 1, .window_slots = 8, .restart_word = 1};
+    assert_int_equal(tn_log_options_complete(&options, NULL, 0), TN_OK);
+    size_t bytes = tn_log_size(&options);
+    struct tn_log_entry entry = {
+        1, {.attempt = 1, .node = 1}, {.kind = TN_LOG_VALUE_PAYLOAD, .bytes = 7, .handle = 1}};
+    const struct tn_log_recovered recovered = {.committed = 1, .promise = entry.ballot};
+    struct tn_log *log =
+        tn_log_init(memset(aligned_alloc(64, bytes), 0, bytes), &options, &recovered, 1);
+    uint64_t forgotten = 0;
+    assert_true(tn_log_restore(log, &entry, &forgotten));
+    entry.value.bytes = 100;
+    entry.value.handle = 2;
+    assert_true(tn_log_restore(log, &entry, &forgotten));
+    assert_int_equal(forgotten, 1);
+    assert_int_equal(tn__log_kept_bytes(log), VALUE_COST);
+    free(log);
+}
+
+static void the_lowest_values_in_memory_are_named_for_a_prefetch(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    uint64_t handles[TN__LOG_PREFETCH_SLOTS];
+    assert_int_equal(tn__log_prefetch_handles(LOG(1), handles), 0);
+    commit_singly(cluster, 10);
+    assert_int_equal(tn__log_prefetch_handles(LOG(1), handles), 5);
+    struct tn_log_value value;
+    assert_int_equal(tn_log_value(LOG(1), 10, &value), TN_OK);
+    assert_int_equal(handles[4], value.handle);
+    cluster_propose(cluster, 0, 16);
+    assert_int_equal(tn__log_prefetch_handles(LOG(0), handles), TN__LOG_PREFETCH_SLOTS);
+    cluster_free(cluster);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_follower_keeps_a_few_values_and_the_leader_those_that_a_member_lacks),
+        cmocka_unit_test(the_options_and_the_share_bound_what_is_kept_for_a_member),
+        cmocka_unit_test(values_that_no_member_lacks_get_a_small_part_of_the_share),
+        cmocka_unit_test(a_value_stays_in_memory_until_it_is_durable),
+        cmocka_unit_test(a_restart_reads_half_a_ring_of_committed_values),
+        cmocka_unit_test(K1_a_record_names_the_committed_slots_before_the_store_drops_any),
+        cmocka_unit_test(G7_a_machine_moves_to_larger_rings_with_its_slots_proposals_and_reads),
+        cmocka_unit_test(a_later_entry_from_the_disk_replaces_an_earlier_one_of_its_slot),
+        cmocka_unit_test(the_lowest_values_in_memory_are_named_for_a_prefetch),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
