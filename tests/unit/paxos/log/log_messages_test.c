@@ -260,13 +260,6 @@ static void ceph_flaw_7_whatever_a_peer_sends_nothing_is_asserted_on(void **stat
 }
 
 #define SLOT_MAX (1ULL << 62)
-
-/* Each row is sent by member 1 to a follower. A ballot of {0} stands for the sender's own. */
-static void each_field_is_accepted_up_to_its_limit(void **state)
-{
-    (void)state;
-    const struct tn_log_value noop = {.kind = TN_LOG_VALUE_NOOP};
-    const struct tn_log_ballot some = {.attempt = 1, .node = 1};
 #define PAYLOAD(length)                                                                            \
     {                                                                                              \
         .kind = TN_LOG_VALUE_PAYLOAD, .bytes = (length), .digest = 9                               \
@@ -275,6 +268,13 @@ static void each_field_is_accepted_up_to_its_limit(void **state)
     {                                                                                              \
         .kind = TN_LOG_VALUE_CONFIGURATION, .voters = 7, .version = 2, __VA_ARGS__                 \
     }
+
+/* Each row is sent by member 1 to a follower. A ballot of {0} stands for the sender's own. */
+static void each_field_is_accepted_up_to_its_limit(void **state)
+{
+    (void)state;
+    const struct tn_log_value noop = {.kind = TN_LOG_VALUE_NOOP};
+    const struct tn_log_ballot some = {.attempt = 1, .node = 1};
     const struct {
         bool is_sound;
         struct tn_log_message message;
