@@ -106,6 +106,7 @@ class Interface:
     @functools.cache
     def variables_under(self, command):
         printed = self.run(*command.split(), command.split()[1], "--", "env")
+        assert "TENURE_ENDPOINTS=" in printed, f"{command} has not run its command: {printed}"
         return re.findall(r"^(TENURE_\w+)=", printed, re.M)
 
     @functools.cache
