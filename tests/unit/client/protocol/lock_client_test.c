@@ -1,76 +1,5 @@
 /* The pure client of a lock, driven by scripts. sim/jobs_test.c runs it against whole clusters. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include "common/base/numbers.h"
-#include "client/protocol/lock_client.h"
-
-#define LEASE (8 * TN_SECOND)
-
-static struct tn__lock_endpoints endpoints;
-static struct tn__lock_client client;
-static tn_time now;
-
-static void take(struct tn__lock_event event)
-{
-    event.sent = now;
-    now = event.kind == TN_LOCK_GOT_TIMEOUT ? tn__larger(now, client.action.deadline)
-                                            : now + TN_MILLISECOND;
-    event.now = now;
-    tn__lock_client_take(&client, &event);
-    tn__lock_client_check(&client);
-}
-
-static void expect_call(enum tn__lock_operation operation, uint32_t endpoint)
-{
-    assert_int_equal(client.action.kind, TN_LOCK_DO_CALL);
-    assert_int_equal(client.action.operation, operation);
-    assert_int_equal(client.action.endpoint, endpoint);
-}
-
-#define TAKE(...) take((struct tn__lock_event){.kind = TN_LOCK_GOT_##__VA_ARGS__})
-#define ANSWER(operation, endpoint, ...)                                                           \
-    (expect_call(TN_LOCK_OP_##operation, endpoint), TAKE(__VA_ARGS__))
-
-static void start(uint32_t count)
-{
-    const struct tn__lock_client_options options = {.endpoints = &endpoints,
-                                                    .timeout_ns = 5 * TN_SECOND};
-    endpoints = (struct tn__lock_endpoints){.count = count};
-    now = TN_SECOND;
-    tn__lock_client_init(&client, &options);
-    tn__lock_client_start(&client, TN_TIME_NEVER, now);
-}
-
-static void queue_at(uint32_t endpoint, const char *id)
-{
-    if (endpoints.count > 1) {
-        ANSWER(HAS_MAJORITY, endpoint, OK);
-        ANSWER(VOTES, endpoint, OK);
-    }
-    ANSWER(OPEN_SESSION, endpoint, OK);
-    TAKE(QUEUED, .is_of_stream = true, .id = id, .valid_ns = LEASE);
-}
-
-static void grant(uint64_t token)
-{
-    TAKE(GRANTED, .is_of_stream = true, .id = "a", .token = token, .valid_ns = LEASE,
-         .ttl_ns = LEASE);
-}
-
-static void hold(void)
-{
-    start(1);
-    queue_at(0, "a");
-    grant(7);
-    ANSWER(CHECK_KEYS, 0, OK);
-    ANSWER(RENEW, 0, OK, .valid_ns = LEASE);
-    assert_int_equal(client.action.kind, TN_LOCK_DO_HOLD);
-}
+#include "unit/client/protocol/lock_stage.h"
 
 static void a_silent_endpoint_is_asked_last_until_it_answers(void **state)
 {
@@ -256,18 +185,6 @@ static void a_new_lock_does_not_continue_one_that_has_expired(void **state)
     assert_int_equal(client.deadline, deadline);
 }
 
-/* Its ttl is far above the lease time. */
-static void hold_with_endpoints(uint32_t count)
-{
-    start(count);
-    queue_at(0, "a");
-    TAKE(GRANTED, .is_of_stream = true, .id = "a", .token = 7, .valid_ns = LEASE,
-         .ttl_ns = 100 * LEASE, .is_adoptable = true);
-    ANSWER(CHECK_KEYS, 0, OK);
-    ANSWER(RENEW, 0, OK, .valid_ns = LEASE, .is_adoptable = true);
-    TAKE(TIMEOUT);
-}
-
 static void hold_adoptable(void)
 {
     hold_with_endpoints(3);
@@ -279,13 +196,6 @@ static void expect_adoption_at_once(uint32_t endpoint)
     TAKE(TIMEOUT);
     expect_call(TN_LOCK_OP_OPEN_SESSION, endpoint);
     assert_string_equal(client.action.id, "a");
-}
-
-static void adopt(void)
-{
-    TAKE(OK);
-    TAKE(GRANTED, .is_of_stream = true, .id = "b", .token = 9, .valid_ns = LEASE, .ttl_ns = LEASE,
-         .is_adoptable = true);
 }
 
 static void find_no_late_answer(void)

@@ -1,0 +1,524 @@
+/* How the pure client keeps and releases a plain lock. lock_client_test.c has more on adoptions. */
+#include "unit/client/protocol/lock_stage.h"
+
+#define GRANT(id_, token_)                                                                         \
+    GRANTED, .id = (id_), .token = (token_), .valid_ns = LEASE, .ttl_ns = LEASE
+#define RENEWED(valid) OK, .valid_ns = (valid), .is_adoptable = true
+
+static void hold_plain(uint32_t count)
+{
+    start(count);
+    get_plain_lock();
+}
+
+static void hold_adoptable(uint32_t count)
+{
+    hold_with_endpoints(count);
+    ANSWER(RENEW, 0, RENEWED(LEASE));
+}
+
+/* ---- Enough time to begin -------------------------------------------------------------------- */
+
+static void get_grant(tn_time valid_ns, tn_time ttl_ns)
+{
+    queue_at(0, "a");
+    TAKE(GRANTED, .is_of_stream = true, .id = "a", .valid_ns = valid_ns, .ttl_ns = ttl_ns);
+    ANSWER(CHECK_KEYS, 0, OK);
+}
+
+static void the_margin_is_a_quarter_of_the_time_and_at_least_100_ms(void **state)
+{
+    (void)state;
+    static const tn_time rows[][3] = {{LEASE + MS, 10 * LEASE, LEASE / 4},
+                                      {LEASE, LEASE / 2, LEASE / 8},
+                                      {300 * MS, 300 * MS, 100 * MS}};
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        start(1);
+        get_grant(rows[i][0], rows[i][1]);
+        ANSWER(RENEW, 0, OK, .valid_ns = rows[i][0]);
+        assert_int_equal(client.action.kind, TN_LOCK_DO_HOLD);
+        assert_int_equal(tn__lock_client_term_at(&client), client.deadline - rows[i][2]);
+    }
+}
+
+static void a_grant_with_too_little_time_is_renewed_three_times_and_then_given_back(void **state)
+{
+    (void)state;
+    START(1, FOREVER, .margin_ns = 4 * TN_SECOND);
+    for (int grants = 0; grants < 10; grants++) {
+        get_grant(TN_SECOND, LEASE);
+        for (int renewals = 0; renewals < 3; renewals++) {
+            ANSWER(RENEW, 0, OK, .valid_ns = 5 * TN_SECOND + MS); /* exactly 1.25 margins */
+        }
+        ANSWER(RELEASE, 0, OK);
+    }
+    EXPECT("IDLE closes");
+    REASON(MARGIN, false);
+
+    START(1, FOREVER, .margin_ns = 4 * TN_SECOND);
+    get_grant(TN_SECOND, LEASE);
+    STEP("RENEW@0 249ms id=a", OK, .valid_ns = 5 * TN_SECOND + 2 * MS);
+    EXPECT("HOLD 124ms");
+}
+
+static void a_margin_of_the_whole_ttl_is_refused_at_once(void **state)
+{
+    (void)state;
+    START(1, FOREVER, .margin_ns = LEASE);
+    get_grant(LEASE, LEASE);
+    STEP("RENEW@0 1999ms id=a", OK, .valid_ns = LEASE);
+    STEP("RELEASE@0 2000ms id=a", OK);
+    EXPECT("IDLE closes");
+    REASON(MARGIN, false);
+}
+
+static void a_lock_that_is_lost_before_its_use_is_waited_for_again(void **state)
+{
+    (void)state;
+    start(1);
+    get_grant(LEASE, LEASE);
+    STEP("RENEW@0 1999ms id=a", NOT_FOUND);
+    LINE("SLEEP 0ms listens", LOST, .why = TN_LOCK_WHY_FORCED);
+    STEP("SLEEP 0ms listens", TIMEOUT);
+    EXPECT("OPEN_SESSION@0 5000ms wait=86400000ms request=2 stream closes");
+    get_plain_lock();
+    assert_false(client.dismissed);
+}
+
+/* ---- Renewals -------------------------------------------------------------------------------- */
+
+static void a_renewal_counts_from_its_request_and_never_shortens_the_lock(void **state)
+{
+    (void)state;
+    hold_plain(1);
+    STEP("HOLD 1999ms", TIMEOUT);
+    tn_time sent = now;
+    take_after(100 * MS, (struct tn__lock_event){.kind = TN_LOCK_GOT_OK, .valid_ns = LEASE});
+    assert_int_equal(client.deadline, sent + LEASE);
+    STEP("HOLD 1900ms", TIMEOUT);
+    STEP("RENEW@0 2000ms id=a", OK, .valid_ns = TN_SECOND);
+    assert_int_equal(client.deadline, sent + LEASE);
+    REASON(NONE, false);
+    now = client.deadline - LEASE / 8 * 3;
+    STEP("HOLD 0ms", TIMEOUT);
+    STEP("RENEW@0 500ms id=a", OK, .valid_ns = TN_SECOND);
+    REASON(NO_MORE_TIME, false);
+    STEP("HOLD 124ms", TIMEOUT);
+    STEP("RENEW@0 437ms id=a", TIMEOUT); /* it has had enough time to explain a loss */
+    REASON(NO_ANSWER, false);
+}
+
+static void a_timeout_with_little_time_does_not_explain_a_loss(void **state)
+{
+    (void)state;
+    hold_plain(1);
+    now = tn__lock_client_term_at(&client) - 700 * MS;
+    STEP("HOLD 0ms", TIMEOUT);
+    STEP("RENEW@0 350ms id=a", TIMEOUT);
+    REASON(NONE, false);
+    STEP("HOLD 0ms", TIMEOUT);
+    STEP("OPEN_SESSION@0 175ms request=1 stream closes drops=0", TIMEOUT);
+    REASON(NOT_RETURNED, false);
+
+    hold_plain(1);
+    now = tn__lock_client_term_at(&client) - 800 * MS;
+    STEP("HOLD 0ms", TIMEOUT);
+    STEP("RENEW@0 400ms id=a", TIMEOUT);
+    REASON(NO_ANSWER, false);
+}
+
+static void no_renewal_begins_within_the_margin(void **state)
+{
+    (void)state;
+    hold_plain(1);
+    now = tn__lock_client_term_at(&client);
+    STEP("HOLD 0ms", TIMEOUT);
+    EXPECT("HOLD forever");
+}
+
+static void a_renewal_that_is_cut_short_is_no_failure(void **state)
+{
+    (void)state;
+    hold_plain(2);
+    STEP("HOLD 1999ms", CANCELLED);
+    STEP("HOLD 1998ms", TIMEOUT);
+    STEP("RENEW@0 2000ms id=a", CANCELLED);
+    REASON(NONE, false);
+    STEP("HOLD 1332ms", TIMEOUT);
+    STEP("RENEW@0 1333ms id=a", REFUSED);
+    STEP("HOLD 332ms drops=0", TIMEOUT);
+    STEP("RENEW@0 1166ms id=a", ENDING);
+    EXPECT("HOLD forever");
+    REASON(OPERATOR, false);
+    assert_true(client.dismissed && client.state == TN_GRANT_ENDING);
+}
+
+/* ---- Events of the session ------------------------------------------------------------------- */
+
+static void the_session_ends_a_lock_with_its_first_reason(void **state)
+{
+    (void)state;
+    hold_plain(1);
+    LINE("HOLD 1999ms", ENDING, .why = TN_LOCK_WHY_HANDED_OVER);
+    LINE("HOLD forever", ENDING, .why = TN_LOCK_WHY_STOPPING);
+    REASON(HANDED_OVER, false);
+    assert_true(client.dismissed && client.state == TN_GRANT_ENDING);
+    LINE("HOLD forever", LOST, .why = TN_LOCK_WHY_EXPIRED);
+    assert_int_equal(client.state, TN_GRANT_LOST);
+    release();
+    EXPECT("IDLE closes");
+
+    hold_plain(1); /* a server that stops lets the lock run out */
+    LINE("HOLD 1999ms", LOST, .why = TN_LOCK_WHY_STOPPING);
+    assert_true(!client.dismissed && client.state == TN_GRANT_ENDING);
+}
+
+static void an_adoptable_lock_outlives_its_id_but_not_a_forced_unlock(void **state)
+{
+    (void)state;
+    hold_adoptable(2);
+    LINE("HOLD 1999ms", LOST, .why = TN_LOCK_WHY_EXPIRED);
+    REASON(EXPIRED, false);
+    STEP("HOLD 0ms", TIMEOUT);
+    STEP("OPEN_SESSION@1 800ms id=a request=1 stream", TIMEOUT);
+    STEP("HOLD 0ms", TIMEOUT);
+    STEP("OPEN_SESSION@0 1200ms id=a request=1 stream drops=1", OK);
+    LINE("SLEEP 2598ms listens", QUEUED, .id = "other");
+    REASON(EXPIRED, false);
+    LINE("SLEEP 2597ms listens", QUEUED, .id = "a");
+    REASON(NONE, false);
+
+    hold_adoptable(2);
+    LINE("HOLD 1999ms", ENDING, .why = TN_LOCK_WHY_STOPPING);
+    STEP("HOLD 0ms", TIMEOUT);
+    STEP("OPEN_SESSION@1 800ms id=a request=1 stream", OK);
+    LINE("SLEEP 2998ms listens", QUEUED, .id = "a");
+    REASON(STOPPING, false);
+    LINE("SLEEP 2997ms listens", ENDING, .why = TN_LOCK_WHY_STOPPING);
+    LINE("SLEEP 2996ms listens", GRANT("b", 9), .is_adoptable = true);
+    REASON(NONE, false);
+    STEP("HOLD 1996ms drops=0", TIMEOUT);
+    STEP("RENEW@1 800ms id=b late", RENEWED(LEASE));
+    STEP("HOLD 1999ms", TIMEOUT);
+    EXPECT("RENEW@1 800ms id=b late");
+
+    hold_adoptable(2);
+    LINE("HOLD 1999ms", LOST, .why = TN_LOCK_WHY_FORCED);
+    assert_int_equal(client.state, TN_GRANT_LOST);
+
+    hold_adoptable(2);
+    LINE("HOLD 1999ms", ENDING, .why = TN_LOCK_WHY_OPERATOR);
+    LINE("HOLD forever", LOST, .why = TN_LOCK_WHY_EXPIRED);
+    assert_int_equal(client.state, TN_GRANT_LOST);
+
+    hold_adoptable(2);
+    now = tn__lock_client_term_at(&client) - MS;
+    LINE("HOLD 0ms", LOST, .why = TN_LOCK_WHY_EXPIRED);
+    assert_int_equal(client.state, TN_GRANT_LOST);
+}
+
+static void a_lock_that_has_moved_is_followed_to_its_successor(void **state)
+{
+    (void)state;
+    hold_plain(3);
+    LINE("HOLD 1999ms", MOVED, .successor = 2);
+    STEP("HOLD 0ms", TIMEOUT);
+    STEP("OPEN_SESSION@2 2999ms request=1 stream closes drops=0", UNAVAILABLE);
+    STEP("HOLD 748ms closes drops=2", TIMEOUT);
+    tn_time sent = now;
+    STEP("OPEN_SESSION@1 2624ms request=1 stream drops=2", OK);
+    LINE("SLEEP 2623ms listens", GRANT("b", 9));
+    assert_int_equal(client.deadline, sent + LEASE);
+    assert_int_equal(client.token, 7);
+    STEP("HOLD 1998ms", TIMEOUT);
+    STEP("RENEW@1 2000ms id=b", OK, .valid_ns = LEASE);
+    STEP("HOLD 1999ms", TIMEOUT);
+    EXPECT("RENEW@1 2000ms id=b");
+
+    hold_plain(3);
+    LINE("HOLD 1999ms", MOVED, .successor = 3); /* none of the endpoints */
+    STEP("HOLD 0ms", TIMEOUT);
+    EXPECT("OPEN_SESSION@1 2999ms request=1 stream closes drops=0");
+}
+
+static void after_a_failed_renewal_the_client_follows_and_renews_in_turns(void **state)
+{
+    (void)state;
+    hold_plain(3);
+    STEP("HOLD 1999ms", TIMEOUT);
+    STEP("RENEW@0 2000ms id=a", UNREACHABLE);
+    STEP("HOLD 499ms", TIMEOUT);
+    STEP("OPEN_SESSION@1 1750ms request=1 stream closes drops=0", NOT_FOUND);
+    assert_int_equal(client.state, TN_GRANT_LOCKED);
+    STEP("HOLD 436ms closes", TIMEOUT);
+    STEP("RENEW@0 1531ms id=a", UNAVAILABLE);
+    STEP("HOLD 381ms drops=0", TIMEOUT);
+    STEP("OPEN_SESSION@2 1339ms request=1 stream drops=1", UNREACHABLE);
+    STEP("HOLD 333ms closes", TIMEOUT);
+    STEP("RENEW@0 1172ms id=a", OK, .valid_ns = LEASE);
+    REASON(NONE, false);
+    assert_true(endpoints.current == 0 && client.asked == 0);
+    EXPECT("HOLD 1999ms");
+}
+
+static void a_broken_session_is_replaced_but_not_one_that_has_ended(void **state)
+{
+    (void)state;
+    hold_plain(2);
+    LINE("HOLD 1999ms", END);
+    STEP("HOLD 1998ms closes", TIMEOUT);
+    EXPECT("RENEW@0 2000ms id=a");
+
+    hold_plain(2);
+    LINE("HOLD 1999ms", CLOSED);
+    STEP("HOLD 1998ms closes", TIMEOUT);
+    EXPECT("OPEN_SESSION@1 2000ms request=1 stream drops=0");
+
+    hold_adoptable(2); /* sooner, and first at the same member */
+    LINE("HOLD 1999ms", CLOSED);
+    STEP("HOLD 798ms closes", TIMEOUT);
+    EXPECT("OPEN_SESSION@0 800ms id=a request=1 stream");
+
+    hold_adoptable(3);
+    LINE("HOLD 1999ms", MOVED, .successor = 2);
+    LINE("HOLD 0ms", CLOSED);
+    STEP("HOLD 0ms closes", TIMEOUT);
+    EXPECT("OPEN_SESSION@2 800ms id=a request=1 stream");
+}
+
+static void the_same_token_continues_a_lock_even_after_its_deadline(void **state)
+{
+    (void)state;
+    hold_plain(1);
+    LINE("HOLD 1999ms", CLOSED);
+    STEP("HOLD 1998ms closes", TIMEOUT);
+    now = client.deadline;
+    tn_time sent = now;
+    STEP("OPEN_SESSION@0 0ms request=1 stream drops=0", OK);
+    LINE("SLEEP 0ms listens", GRANT("a", 7));
+    assert_true(client.state == TN_GRANT_LOCKED && client.deadline == sent + LEASE);
+
+    hold_plain(1);
+    LINE("HOLD 1999ms", CLOSED);
+    STEP("HOLD 1998ms closes", TIMEOUT);
+    now = client.deadline - 2 * MS;
+    STEP("OPEN_SESSION@0 0ms request=1 stream drops=0", OK);
+    LINE("SLEEP 0ms listens", GRANT("b", 9)); /* at the very deadline */
+    assert_int_equal(client.state, TN_GRANT_ENDING);
+    REASON(EXPIRED, false);
+}
+
+/* ---- Adoptions ------------------------------------------------------------------------------- */
+
+static void a_member_with_a_shorter_lease_time_is_not_left_for_that(void **state)
+{
+    (void)state;
+    hold_adoptable(2);
+    now = client.deadline - 3 * TN_SECOND;
+    LINE("HOLD 0ms", MOVED, .successor = 1);
+    STEP("HOLD 0ms", TIMEOUT);
+    STEP("OPEN_SESSION@1 499ms id=a request=1 stream", OK);
+    LINE("SLEEP 498ms listens", GRANTED, .id = "b", .valid_ns = 3500 * MS, .ttl_ns = LEASE,
+         .is_adoptable = true);
+    STEP("HOLD 185ms drops=0", TIMEOUT);
+    EXPECT("RENEW@1 350ms id=b late");
+
+    hold_adoptable(2); /* the same member, which can't renew its own lease */
+    now = client.deadline - 3 * TN_SECOND;
+    LINE("HOLD 0ms", CLOSED);
+    STEP("HOLD 0ms closes", TIMEOUT);
+    STEP("OPEN_SESSION@0 499ms id=a request=1 stream", OK);
+    LINE("SLEEP 498ms listens", GRANTED, .id = "a", .valid_ns = 3500 * MS, .ttl_ns = LEASE,
+         .is_adoptable = true);
+    STEP("HOLD 0ms drops=0", TIMEOUT);
+    EXPECT("OPEN_SESSION@1 749ms id=a request=1 stream closes drops=0");
+}
+
+static void a_refused_adoption_is_followed_by_a_renewal(void **state)
+{
+    (void)state;
+    hold_adoptable(3);
+    STEP("HOLD 1999ms", TIMEOUT);
+    STEP("RENEW@0 800ms id=a late", UNREACHABLE);
+    STEP("HOLD 0ms", TIMEOUT);
+    STEP("OPEN_SESSION@1 800ms id=a request=1 stream closes drops=0", UNAVAILABLE);
+    STEP("HOLD 0ms closes drops=1", TIMEOUT);
+    STEP("OPEN_SESSION@2 800ms id=a request=1 stream drops=1", REFUSED, .text = "denied");
+    assert_string_equal(client.reason.text, "denied");
+    STEP("HOLD 498ms closes drops=2", TIMEOUT);
+    STEP("RENEW@0 800ms id=a late", RENEWED(LEASE));
+    release();
+    EXPECT("RELEASE@0 1000ms id=a by-name");
+}
+
+static void a_late_renewal_is_looked_for_until_its_connection_ends(void **state)
+{
+    (void)state;
+    hold_adoptable(3);
+    STEP("HOLD 1999ms", TIMEOUT);
+    STEP("RENEW@0 800ms id=a late", TIMEOUT);
+    STEP("HOLD 0ms", TIMEOUT);
+    STEP("OPEN_SESSION@1 800ms id=a request=1 stream yields", TIMEOUT);
+    STEP("RENEW@0 0ms late resumes", TIMEOUT);
+    STEP("HOLD 0ms", TIMEOUT);
+    STEP("OPEN_SESSION@2 1200ms id=a request=1 stream yields drops=1", UNAVAILABLE);
+    STEP("RENEW@0 0ms late resumes drops=2", CLOSED);
+    STEP("HOLD 298ms", TIMEOUT);
+    STEP("OPEN_SESSION@2 800ms id=a request=1 stream closes drops=2", UNAVAILABLE);
+    STEP("HOLD 0ms closes drops=2", TIMEOUT);
+    EXPECT("OPEN_SESSION@0 800ms id=a request=1 stream drops=2");
+}
+
+static void an_adoption_behind_a_load_balancer_gets_short_timeouts(void **state)
+{
+    (void)state;
+    hold_adoptable(1);
+    STEP("HOLD 1999ms", TIMEOUT);
+    STEP("RENEW@0 800ms id=a late", RENEWED(LEASE / 3));
+    STEP("HOLD 1199ms", TIMEOUT);
+    STEP("OPEN_SESSION@0 200ms id=a request=1 stream", TIMEOUT);
+    STEP("RENEW@0 800ms id=a late", RENEWED(LEASE / 3));
+    STEP("HOLD 149ms", TIMEOUT);
+    STEP("OPEN_SESSION@0 300ms id=a request=1 stream", OK);
+    STEP("SLEEP 611ms listens", TIMEOUT);
+    EXPECT("HOLD 0ms closes");
+}
+
+static void a_slow_first_answer_lengthens_the_time_for_the_votes(void **state)
+{
+    (void)state;
+    hold_adoptable(1);
+    LINE("HOLD 1999ms", MOVED);
+    STEP("HOLD 0ms", TIMEOUT);
+    take_after(TN_SECOND, (struct tn__lock_event){.kind = TN_LOCK_GOT_OK});
+    STEP("SLEEP 2500ms listens", TIMEOUT);
+    STEP("HOLD 0ms closes", TIMEOUT);
+    EXPECT("OPEN_SESSION@0 1249ms id=a request=1 stream");
+}
+
+/* ---- The release ----------------------------------------------------------------------------- */
+
+static void a_release_asks_each_endpoint_for_a_lock_that_may_have_moved(void **state)
+{
+    (void)state;
+    hold_plain(3);
+    release();
+    STEP("RELEASE@0 2000ms id=a", NOT_FOUND);
+    STEP("OPEN_SESSION@1 666ms request=1 stream closes drops=0", HELD);
+    STEP("OPEN_SESSION@2 999ms request=1 stream closes drops=1", UNREACHABLE);
+    STEP("OPEN_SESSION@0 1998ms request=1 stream closes drops=2", NOT_FOUND);
+    EXPECT("IDLE closes drops=0");
+    assert_false(client.release.is_confirmed);
+
+    hold_plain(2);
+    release();
+    STEP("RELEASE@0 2000ms id=a", UNREACHABLE);
+    STEP("OPEN_SESSION@1 1000ms request=1 stream closes drops=0", UNREACHABLE);
+    STEP("OPEN_SESSION@0 1999ms request=1 stream closes drops=1", UNAVAILABLE);
+    STEP("SLEEP 50ms closes drops=0", TIMEOUT);
+    STEP("OPEN_SESSION@1 974ms request=1 stream", OK);
+    LINE("SLEEP 1460ms listens", GRANT("b", 9));
+    STEP("RELEASE@1 1946ms id=b", UNAVAILABLE);
+    STEP("SLEEP 50ms drops=1", TIMEOUT);
+    STEP("OPEN_SESSION@1 947ms request=1 stream closes", OK);
+    LINE("SLEEP 1420ms listens", GRANT("b", 9));
+    STEP("RELEASE@1 1893ms id=b", OK);
+    EXPECT("IDLE closes");
+    assert_true(client.release.is_confirmed && client.state == TN_GRANT_NONE);
+}
+
+static void a_lock_that_is_found_again_is_not_confirmed_as_released(void **state)
+{
+    (void)state;
+    hold_adoptable(3);
+    release();
+    STEP("RELEASE@0 1000ms id=a", TIMEOUT);
+    STEP("OPEN_SESSION@1 666ms id=a request=1 stream closes drops=0", NOT_FOUND);
+    STEP("OPEN_SESSION@2 999ms id=a request=1 stream closes drops=1", OK);
+    LINE("SLEEP 1498ms listens", GRANT("b", 9), .is_adoptable = true);
+    now += 4 * TN_SECOND;
+    STEP("RELEASE@2 0ms id=b by-name drops=0", TIMEOUT);
+    EXPECT("IDLE closes drops=2");
+    assert_false(client.release.is_confirmed);
+}
+
+static void a_lock_that_ends_is_released_only_by_its_id(void **state)
+{
+    (void)state;
+    hold_plain(2);
+    LINE("HOLD 1999ms", ENDING, .why = TN_LOCK_WHY_OPERATOR);
+    release();
+    STEP("RELEASE@0 2000ms id=a", UNREACHABLE);
+    STEP("SLEEP 50ms drops=0", TIMEOUT);
+    STEP("RELEASE@0 1950ms id=a", NOT_FOUND);
+    EXPECT("IDLE closes");
+    assert_true(client.release.is_confirmed);
+    REASON(OPERATOR, false);
+}
+
+static void an_expired_lock_is_never_acquired_for_its_release(void **state)
+{
+    (void)state;
+    hold_plain(2);
+    now = client.deadline;
+    release();
+    STEP("RELEASE@0 2000ms id=a", UNREACHABLE);
+    EXPECT("IDLE closes drops=0");
+
+    hold_adoptable(3); /* after a request for an adoption, any member takes the release */
+    LINE("HOLD 1999ms", MOVED, .successor = 1);
+    STEP("HOLD 0ms", TIMEOUT);
+    STEP("OPEN_SESSION@1 800ms id=a request=1 stream", UNREACHABLE);
+    now = client.deadline;
+    release();
+    STEP("RELEASE@0 1000ms id=a by-name", UNREACHABLE);
+    STEP("RELEASE@0 1000ms id=a by-name drops=1", UNREACHABLE);
+    STEP("SLEEP 50ms drops=0 drops=2", TIMEOUT);
+    STEP("RELEASE@0 1000ms id=a by-name", OK);
+    assert_true(client.release.is_confirmed);
+}
+
+static void a_detached_lock_is_followed_without_a_session(void **state)
+{
+    (void)state;
+    START(2, TN_LOCK_ONCE, .is_detached = true);
+    pass_probes(0);
+    STEP("ACQUIRE@0 2500ms request=1", GRANT("a", 7));
+    STEP("CHECK_KEYS@0 1000ms closes", OK);
+    release();
+    STEP("RELEASE@0 2000ms id=a", NOT_FOUND);
+    STEP("ACQUIRE@1 1000ms request=1 drops=0", GRANT("b", 9));
+    STEP("RELEASE@1 1999ms id=b", OK);
+    EXPECT("IDLE");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_margin_is_a_quarter_of_the_time_and_at_least_100_ms),
+        cmocka_unit_test(a_grant_with_too_little_time_is_renewed_three_times_and_then_given_back),
+        cmocka_unit_test(a_margin_of_the_whole_ttl_is_refused_at_once),
+        cmocka_unit_test(a_lock_that_is_lost_before_its_use_is_waited_for_again),
+        cmocka_unit_test(a_renewal_counts_from_its_request_and_never_shortens_the_lock),
+        cmocka_unit_test(a_timeout_with_little_time_does_not_explain_a_loss),
+        cmocka_unit_test(no_renewal_begins_within_the_margin),
+        cmocka_unit_test(a_renewal_that_is_cut_short_is_no_failure),
+        cmocka_unit_test(the_session_ends_a_lock_with_its_first_reason),
+        cmocka_unit_test(an_adoptable_lock_outlives_its_id_but_not_a_forced_unlock),
+        cmocka_unit_test(a_lock_that_has_moved_is_followed_to_its_successor),
+        cmocka_unit_test(after_a_failed_renewal_the_client_follows_and_renews_in_turns),
+        cmocka_unit_test(a_broken_session_is_replaced_but_not_one_that_has_ended),
+        cmocka_unit_test(the_same_token_continues_a_lock_even_after_its_deadline),
+        cmocka_unit_test(a_member_with_a_shorter_lease_time_is_not_left_for_that),
+        cmocka_unit_test(a_refused_adoption_is_followed_by_a_renewal),
+        cmocka_unit_test(a_late_renewal_is_looked_for_until_its_connection_ends),
+        cmocka_unit_test(an_adoption_behind_a_load_balancer_gets_short_timeouts),
+        cmocka_unit_test(a_slow_first_answer_lengthens_the_time_for_the_votes),
+        cmocka_unit_test(a_release_asks_each_endpoint_for_a_lock_that_may_have_moved),
+        cmocka_unit_test(a_lock_that_is_found_again_is_not_confirmed_as_released),
+        cmocka_unit_test(a_lock_that_ends_is_released_only_by_its_id),
+        cmocka_unit_test(an_expired_lock_is_never_acquired_for_its_release),
+        cmocka_unit_test(a_detached_lock_is_followed_without_a_session),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
