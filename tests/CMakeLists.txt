@@ -37,8 +37,8 @@ endif()
 # that replaces a function of the library or the system is alone. house/programs.test.py names one
 # that is missing here.
 set(tests_alone api_probes backup backup_read backup_schedule dial_names first_symbols group_threads
-    "kv(_.*)?" listener_memory log_check planner_check "renewals.*" replica_logs "service.*"
-    system_state without_server)
+    "kv(_.*)?" listener_memory log_check planner_check "renewals.*" replica_logs
+    "scripted_.*" "service.*" system_state without_server)
 list(JOIN tests_alone | tests_alone)
 file(GLOB_RECURSE test_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *_test.c)
 if(NOT TARGET tn::leveldb)

@@ -1,0 +1,446 @@
+/* The pool of connections in one thread: addresses, lookups, idle and parked connections.
+ * cluster/client/client_pool.test.py has the cases with several threads. */
+#define _GNU_SOURCE
+#include <sys/eventfd.h>
+#include <sys/resource.h>
+
+#include "client/http/client_resolve.h"
+#include "client/http/connection.h"
+#include "client/http/pool_internal.h"
+#include "unit/client/scripted_network.h"
+
+#define WITH_POOL(test) cmocka_unit_test_setup_teardown(test, open_pool, close_pool)
+
+static struct tn__pool *pool;
+static struct tn__http http;
+
+static bool has_lookup(void)
+{
+    const struct tn__pool_endpoint *endpoint = pool->endpoints;
+    return endpoint != NULL && endpoint->lookup != NULL &&
+           tn__resolve_ended_at(endpoint->lookup) == 0;
+}
+
+/* The result of a lookup is there a moment before its descriptor is readable. */
+static bool awaits_lookup(void)
+{
+    const struct tn__pool_endpoint *endpoint = pool->endpoints;
+    if (endpoint == NULL || endpoint->lookup == NULL) {
+        return false;
+    }
+    struct pollfd done = {.fd = tn__resolve_descriptor(endpoint->lookup), .events = POLLIN};
+    return poll_really(&done, 1, 0) != 1;
+}
+
+static int open_pool(void **state)
+{
+    pool = tn__pool_open(NULL, NULL);
+    is_lookup_running = awaits_lookup;
+    return open_network(state);
+}
+
+static int close_pool(void **state)
+{
+    tn__http_close(&http);
+    tn__pool_close(pool);
+    return close_network(state);
+}
+
+static void use(const char *endpoint)
+{
+    tn__http_close(&http);
+    assert_int_equal(tn__http_open(&http, endpoint, &(struct tn__http_tls){.pool = pool}), TN_OK);
+}
+
+static int connect_within(int ms)
+{
+    (void)elapsed_ms();
+    return tn__http_connect(&http, IN(ms));
+}
+
+static void get(const char *request, const char *reply)
+{
+    struct tn__http_answer answer;
+    SERVE(request, reply);
+    int result = tn__http_call(&http, "GET", "/", NULL, IN(5000), &answer);
+    assert_int_equal(result == TN_OK, strcmp(reply, "200 ") == 0);
+    free(answer.body);
+}
+
+/* ---- Idle connections ------------------------------------------------------------------------ */
+
+static void an_idle_connection_is_kept_for_thirty_seconds(void **state)
+{
+    (void)state;
+    use("a:1");
+    get("a#1 GET /", "200 ");
+    tn__http_release(&http);
+    pass_time(29999);
+    get("a#1 GET /", "200 ");
+    tn__http_release(&http);
+    pass_time(30000);
+    get("a#2 GET /", "200 ");
+    assert_string_equal(open_connections(), "a");
+    pass_time(30000);
+    tn__http_release(&http);
+    assert_string_equal(open_connections(), "");
+    assert_int_equal(pool->idle_count, 0);
+}
+
+static void the_idle_connections_are_bounded(void **state)
+{
+    (void)state;
+    use("a:1");
+    http.needs_new = true;
+    for (uint32_t i = 0; i <= TN_POOL_IDLE_MAX; i++) {
+        assert_int_equal(connect_within(1000), TN_OK);
+        tn__http_release(&http);
+    }
+    assert_int_equal(strlen(open_connections()), TN_POOL_IDLE_MAX);
+}
+
+static void endpoints_and_protocols_share_no_connection(void **state)
+{
+    (void)state;
+    use("a:1");
+    get("a#1 GET /", "200 ");
+    use("b:1");
+    get("b#2 GET /", "200 ");
+    use("a:1");
+    http.speaks_http2 = true;
+    get("a#3 GET /", "200 ");
+    use("a:1");
+    get("a#1 GET /", "200 ");
+}
+
+static void the_pool_knows_which_endpoint_has_answered(void **state)
+{
+    (void)state;
+    tn_time before = tn__clock_now();
+    use("b:1");
+    assert_int_equal(connect_within(1000), TN_OK);
+    tn__http_release(&http);
+    assert_false(tn__pool_has_answered(&http, before));
+    struct tn__http_answer answer;
+    for (int ms = 30; ms < 100; ms += 30) {
+        SERVE_AFTER(ms == 60 ? 10 : ms, "b GET /", "200 ");
+        assert_int_equal(tn__http_call(&http, "GET", "/", NULL, IN(1000), &answer), TN_OK);
+        free(answer.body);
+        tn__http_release(&http);
+        assert_int_equal(pool->trip_ns / MS, ms == 30 ? 30 : 10); /* the shortest one */
+    }
+    assert_true(tn__pool_has_answered(&http, before));
+    assert_false(tn__pool_has_answered(&http, pool->endpoints->answered_at));
+}
+
+static void a_returned_connection_goes_to_the_oldest_waiter_that_takes_it(void **state)
+{
+    (void)state;
+    struct tn__connection other;
+    struct tn__pool_waiter last = {.wake = eventfd(0, EFD_NONBLOCK), .takes_idle = true};
+    struct tn__pool_waiter served = {&last, eventfd(0, EFD_NONBLOCK), true, &other};
+    struct tn__pool_waiter first = {&served, eventfd(0, EFD_NONBLOCK), false, NULL};
+    eventfd_t count;
+    use("a:1");
+    get("a GET /", "200 ");
+    pool->endpoints->waiters = &first;
+    tn__http_release(&http);
+    assert_true(first.handed == NULL && served.handed == &other && last.handed != NULL);
+    assert_int_equal(eventfd_read(last.wake, &count), 0);
+    tn__pool_wake(pool->endpoints, &served);
+    assert_int_equal(eventfd_read(first.wake, &count) + eventfd_read(last.wake, &count), 0);
+    assert_int_equal(eventfd_read(served.wake, &count), -1);
+    pool->endpoints->waiters = NULL;
+    tn__connection_close(last.handed);
+    assert_int_equal(close(first.wake) + close(served.wake) + close(last.wake), 0);
+}
+
+/* ---- Connections in progress ----------------------------------------------------------------- */
+
+static void a_refused_connection_fails_at_once(void **state)
+{
+    (void)state;
+    use("x:1");
+    assert_int_equal(connect_within(1000), TN_ERROR_REFUSED);
+    assert_int_equal(elapsed_ms(), 0);
+    assert_matches(http.why,
+                   "x:1 cannot be reached: Connection refused (is tenured running there?)");
+    http.server = "etcd";
+    assert_int_equal(connect_within(1000), TN_ERROR_REFUSED);
+    assert_matches(http.why, "*(is etcd running there?)");
+    use("unix:///no-such-folder/socket");
+    assert_int_equal(connect_within(1000), TN_ERROR_REFUSED);
+    assert_matches(http.why, "unix:* cannot be reached: No such file or directory");
+    assert_int_equal(network.lookups_count, 0);
+}
+
+static void a_lack_of_descriptors_is_named(void **state)
+{
+    (void)state;
+    struct rlimit limit;
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
+    for (int step = 0; step < 3; step++) { /* for the lookup, for the waiter, for the socket */
+        use("x:1");
+        http.is_urgent = step == 2;
+        int first_free = eventfd(0, 0);
+        close(first_free);
+        assert_int_equal(
+            setrlimit(RLIMIT_NOFILE, &(struct rlimit){(rlim_t)first_free, limit.rlim_max}), 0);
+        int error = connect_within(1000);
+        assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
+        assert_int_equal(error, TN_ERROR_NO_MEMORY);
+        assert_matches(http.why, "too many open files: raise ulimit -n");
+        assert_int_equal(connect_within(1000), TN_ERROR_REFUSED);
+    }
+}
+
+static void a_parked_connection_lives_for_two_seconds(void **state)
+{
+    (void)state;
+    use("z:1");
+    assert_int_equal(connect_within(300), TN_ERROR_TIMEOUT);
+    assert_int_equal(elapsed_ms(), 300);
+    assert_matches(http.why, "z:1 did not answer in time");
+    pass_time(1600);
+    (void)tn__pool_choice(pool);
+    assert_string_equal(open_connections(), "z");
+    pass_time(1000);
+    (void)tn__pool_choice(pool);
+    assert_string_equal(open_connections(), "");
+
+    assert_int_equal(connect_within(5000), TN_ERROR_TIMEOUT); /* an own one lives with its call */
+    assert_int_equal(elapsed_ms(), 5000);
+    assert_int_equal(network.peers_count, 2);
+}
+
+static void only_an_urgent_request_passes_the_bound_on_connections_in_progress(void **state)
+{
+    (void)state;
+    use("z:1");
+    for (uint32_t i = 1; i <= TN_POOL_ATTEMPTS_MAX + 2; i++) {
+        assert_int_equal(connect_within(1), TN_ERROR_TIMEOUT);
+        assert_int_equal(strlen(open_connections()), tn__smaller(i, TN_POOL_ATTEMPTS_MAX));
+    }
+    pass_time(300);
+    assert_int_equal(connect_within(1), TN_ERROR_TIMEOUT);
+    assert_int_equal(network.peers_count, TN_POOL_ATTEMPTS_MAX);
+    http.is_urgent = true;
+    assert_int_equal(connect_within(1), TN_ERROR_TIMEOUT);
+    assert_int_equal(network.peers_count, TN_POOL_ATTEMPTS_MAX + 1);
+    http.is_urgent = false;
+    assert_int_equal(connect_within(2500), TN_ERROR_TIMEOUT); /* the parked ones expire */
+    assert_int_equal(network.peers_count, TN_POOL_ATTEMPTS_MAX + 2);
+}
+
+static void after_a_timeout_connections_begin_one_after_the_other_for_a_while(void **state)
+{
+    (void)state;
+    use("z:1");
+    assert_int_equal(connect_within(1), TN_ERROR_TIMEOUT);
+    const struct tn__route route = pool->endpoints->attempts->route;
+    tn__pool_distrust(pool, &route, TN_POOL_FAILED);
+    assert_int_equal(connect_within(1), TN_ERROR_TIMEOUT);
+    assert_int_equal(network.peers_count, 2);
+    tn__pool_distrust(pool, &route, TN_POOL_TIMEOUT);
+    assert_int_equal(connect_within(200), TN_ERROR_TIMEOUT);
+    assert_int_equal(network.peers_count, 2);
+    assert_int_equal(connect_within(300), TN_ERROR_TIMEOUT);
+    assert_int_equal(network.peers_count, 3);
+    assert_int_equal(connect_within(1), TN_ERROR_TIMEOUT);
+    assert_int_equal(network.peers_count, 3);
+    pass_time(1500);
+    assert_int_equal(connect_within(1), TN_ERROR_TIMEOUT);
+    assert_int_equal(connect_within(1), TN_ERROR_TIMEOUT);
+    assert_int_equal(network.peers_count, 5);
+}
+
+static void a_parked_connection_is_used_when_it_is_ready_and_dropped_when_it_has_ended(void **state)
+{
+    (void)state;
+    int readable = eventfd(1, 0);
+    for (int has_ended = 0; has_ended < 2; has_ended++) {
+        use(has_ended ? "b:1" : "a:1");
+        http.wake = readable;
+        assert_int_equal(connect_within(1000), TN_ERROR_CANCELLED);
+        http.wake = -1;
+        if (has_ended) {
+            close_peer(&network.peers[1]);
+        }
+        http.is_once = has_ended;
+        get(has_ended ? "b#3 GET /" : "a#1 GET /", "200 ");
+    }
+    close(readable);
+}
+
+/* ---- The addresses of a name ----------------------------------------------------------------- */
+
+/* Let the name have other addresses, and the pool look it up by a new connection to `host`. */
+static void change_addresses(const char *addresses, const char *request)
+{
+    network.addresses = addresses;
+    pass_time(1001);
+    tn__http_disconnect(&http);
+    get(request, "200 ");
+    tn__http_disconnect(&http);
+    for (int waited_ms = 0; has_lookup(); waited_ms++) {
+        assert_true(waited_ms < REAL_PATIENCE_MS);
+        usleep(1000);
+    }
+}
+
+static void an_address_that_refuses_or_hangs_is_left_for_the_next(void **state)
+{
+    (void)state;
+    network.addresses = "xzab";
+    use("name:1");
+    assert_int_equal(connect_within(900), TN_OK);
+    assert_int_equal(elapsed_ms(), 300);
+    get("a GET /", "200 ");
+    tn__http_disconnect(&http);
+    get("+0 a GET /", "HANG");
+    get("b GET /", "200 ");
+}
+
+static void an_address_gets_a_second_at_most(void **state)
+{
+    (void)state;
+    network.addresses = "za";
+    use("name:1");
+    assert_int_equal(connect_within(60000), TN_OK);
+    assert_int_equal(elapsed_ms(), 1000);
+    assert_string_equal(open_connections(), "za");
+}
+
+static void an_address_that_has_used_up_a_call_is_asked_last(void **state)
+{
+    (void)state;
+    network.addresses = "zx";
+    use("name:1");
+    assert_int_equal(connect_within(400), TN_ERROR_TIMEOUT);
+    assert_int_equal(elapsed_ms(), 400);
+    assert_int_equal(pool->endpoints->choice.silent, 3);
+}
+
+static void an_idle_connection_that_has_ended_does_not_count_against_its_address(void **state)
+{
+    (void)state;
+    network.addresses = "ab";
+    use("name:1");
+    get("a GET /", "200 ");
+    SERVE("a GET /", "CLOSE");
+    get("a GET /", "200 ");
+    tn__http_distrust(&http);
+    tn__http_distrust(&http);
+    get("b GET /", "200 ");
+    tn__http_release(&http);
+    tn__http_distrust(&http); /* it no longer has that connection */
+    get("b#3 GET /", "200 ");
+}
+
+static void addresses_keep_their_order_and_state_across_lookups(void **state)
+{
+    (void)state;
+    network.addresses = "xab";
+    use("name:1");
+    get("a GET /", "200 ");
+    tn__http_disconnect(&http);
+    get("a GET /", "200 ");
+    assert_int_equal(network.lookups_count, 1);
+    change_addresses("cbax", "a GET /");
+    get("a GET /", "200 ");
+    const struct tn__lock_endpoints *choice = &pool->endpoints->choice;
+    assert_true(choice->count == 4 && choice->current == 1 && choice->silent == 1);
+    assert_int_equal(network.lookups_count, 2);
+    change_addresses("ca", "a GET /");
+    get("a GET /", "200 ");
+    assert_true(choice->count == 2 && choice->current == 0 && choice->silent == 0);
+}
+
+static void a_connection_to_a_former_address_is_not_kept(void **state)
+{
+    (void)state;
+    struct tn__http former;
+    network.addresses = "ab";
+    use("name:1");
+    get("a GET /", "200 ");
+    former = http;
+    http = (struct tn__http){0};
+    use("name:1");
+    network.addresses = "b";
+    pass_time(1001);
+    (void)tn__pool_lock(pool);
+    assert_true(tn__pool_look_up(pool->endpoints, &http, tn__clock_now()));
+    tn__pool_unlock(pool);
+    pass_time(1);
+    get("b GET /", "200 ");
+    tn__http_close(&former);
+    assert_string_equal(open_connections(), "b");
+}
+
+static void a_running_lookup_may_replace_addresses_that_refuse(void **state)
+{
+    (void)state;
+    network.addresses = "x";
+    use("name:1");
+    assert_int_equal(connect_within(1000), TN_ERROR_REFUSED);
+    network.addresses = "a";
+    pass_time(1001);
+    get("a GET /", "200 ");
+}
+
+static void addresses_stay_without_a_name_server_and_go_with_their_name(void **state)
+{
+    (void)state;
+    network.lookup_error = EAI_AGAIN;
+    use("name:1");
+    assert_int_equal(connect_within(1000), TN_ERROR_REFUSED);
+    assert_matches(http.why, "the host name is not known: Temporary failure*");
+    network.addresses = "x";
+    assert_int_equal(connect_within(1000), TN_ERROR_REFUSED);
+    network.addresses = NULL;
+    pass_time(1001);
+    assert_int_equal(connect_within(1000), TN_ERROR_REFUSED);
+    assert_matches(http.why, "name:1 cannot be reached*");
+    network.lookup_error = EAI_NONAME;
+    pass_time(1001);
+    assert_int_equal(connect_within(1000), TN_ERROR_REFUSED);
+    assert_matches(http.why, "the host name is not known*");
+}
+
+static void only_sixteen_addresses_of_a_name_are_used(void **state)
+{
+    (void)state;
+    network.addresses = "efghijklmnopqrsta";
+    use("name:1");
+    assert_int_equal(connect_within(1000), TN_ERROR_REFUSED);
+    network.addresses = "efghijklmnopqrsa";
+    pass_time(1001);
+    get("a GET /", "200 ");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        WITH_POOL(an_idle_connection_is_kept_for_thirty_seconds),
+        WITH_POOL(the_idle_connections_are_bounded),
+        WITH_POOL(endpoints_and_protocols_share_no_connection),
+        WITH_POOL(the_pool_knows_which_endpoint_has_answered),
+        WITH_POOL(a_returned_connection_goes_to_the_oldest_waiter_that_takes_it),
+        WITH_POOL(a_refused_connection_fails_at_once),
+        WITH_POOL(a_lack_of_descriptors_is_named),
+        WITH_POOL(a_parked_connection_lives_for_two_seconds),
+        WITH_POOL(only_an_urgent_request_passes_the_bound_on_connections_in_progress),
+        WITH_POOL(after_a_timeout_connections_begin_one_after_the_other_for_a_while),
+        WITH_POOL(a_parked_connection_is_used_when_it_is_ready_and_dropped_when_it_has_ended),
+        WITH_POOL(an_address_that_refuses_or_hangs_is_left_for_the_next),
+        WITH_POOL(an_address_gets_a_second_at_most),
+        WITH_POOL(an_address_that_has_used_up_a_call_is_asked_last),
+        WITH_POOL(an_idle_connection_that_has_ended_does_not_count_against_its_address),
+        WITH_POOL(addresses_keep_their_order_and_state_across_lookups),
+        WITH_POOL(a_connection_to_a_former_address_is_not_kept),
+        WITH_POOL(a_running_lookup_may_replace_addresses_that_refuse),
+        WITH_POOL(addresses_stay_without_a_name_server_and_go_with_their_name),
+        WITH_POOL(only_sixteen_addresses_of_a_name_are_used),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

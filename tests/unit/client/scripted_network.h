@@ -1,0 +1,490 @@
+/* Scripted servers and a simulated clock for the client's blocking code.
+ *
+ * This file replaces poll(), the clock and the resolver. The servers run inside poll(), on abstract
+ * Unix sockets. If nothing is ready then, the clock jumps to the next deadline. So a timeout takes
+ * no time, and no result depends on the machine's speed.
+ *
+ * The endpoints a:1 to d:1 have servers. x:1 and y:1 refuse, and a connection to z:1 never becomes
+ * ready. Each longer host name has the addresses in `network.addresses`.
+ *
+ * A test appends the requests that it expects, in their order, each with its answer:
+ *
+ *     SERVE("+500 a#2 POST /v1/renew {'holding':*}", "200 {'valid_ms':8000}");
+ *
+ * `+500` are the milliseconds since the last request, and `#2` is the second connection of the
+ * test. Both may be left out. A token follows the body as ` token=T`. `*` matches any text. In all
+ * texts ' stands for ", and <text> for its base64. The other answers are:
+ *
+ *     HANG   CLOSE   RAW bytes   STREAM, with lines that each end in \n */
+#ifndef TN_TESTS_SCRIPTED_NETWORK_H
+#define TN_TESTS_SCRIPTED_NETWORK_H
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include <fcntl.h>
+#include <netdb.h>
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <poll.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "common/base/numbers.h"
+#include "common/os/clock.h"
+#include "unit/client/scripted_texts.h"
+
+#define MS ((tn_time)TN_MILLISECOND)
+#define IN(ms) (tn__clock_now() + (tn_time)(ms)*MS)
+#define SERVE(request, answer) add_step(request, 0, answer)
+#define SERVE_AFTER(ms, request, answer) add_step(request, (tn_time)(ms)*MS, answer)
+/* Send lines, END or CLOSE on the last stream, so long after the last step. */
+#define PUSH(ms, lines) add_step(NULL, (tn_time)(ms)*MS, lines)
+#define SCRIPTED(test) cmocka_unit_test_setup_teardown(test, open_network, close_network)
+
+enum { STEPS_MAX = 512, PEERS_MAX = 256, LISTENERS = 5, REAL_PATIENCE_MS = 60000 };
+
+struct step {
+    char *request; /* NULL: the answer goes to the last stream */
+    char *answer;
+    tn_time delay_ns;
+};
+
+struct peer {
+    int socket; /* -1: closed */
+    char host;
+    SSL *session;
+    char *input;
+    size_t input_bytes;
+    char *output;
+    size_t output_start;
+    size_t output_end;
+    const char *answer; /* that is not sent yet; NULL: none */
+    tn_time answer_at;
+};
+
+static struct {
+    int listeners[LISTENERS];
+    struct peer peers[PEERS_MAX];
+    size_t peers_count;
+    struct peer *stream;
+    struct step steps[STEPS_MAX];
+    size_t steps_count;
+    size_t played_count;
+    tn_time step_at;
+    tn_time request_at;
+    tn_time measured_at;
+    char head[1024]; /* of the last request */
+    SSL_CTX *tls;    /* of new connections; NULL: they are plain */
+    int descriptors_count;
+    const char *_Atomic addresses; /* one letter for each; NULL: `lookup_error` */
+    atomic_int lookup_error;
+    atomic_int lookups_count;
+    atomic_bool threads_move_clock; /* as long as the script has steps */
+    atomic_bool is_thread_idle;     /* a thread waits, and the script has no steps */
+} network;
+
+static pthread_mutex_t network_mutex = PTHREAD_MUTEX_INITIALIZER;
+/* Far ahead of the real clock, so that no timerfd expires by itself. Each reading adds 1 ns. */
+static _Atomic(tn_time) simulated_now = 1000000000 * TN_SECOND;
+
+/* ---- The clock and the resolver -------------------------------------------------------------- */
+
+int clock_gettime(clockid_t clock, struct timespec *time)
+{
+    if (clock != CLOCK_BOOTTIME) {
+        return (int)syscall(SYS_clock_gettime, clock, time);
+    }
+    tn_time now = ++simulated_now;
+    *time = (struct timespec){(time_t)(now / TN_SECOND), (long)(now % TN_SECOND)};
+    return 0;
+}
+
+/* The milliseconds since the last call, or since the test began. */
+static inline uint64_t elapsed_ms(void)
+{
+    tn_time since = network.measured_at;
+    network.measured_at = simulated_now;
+    return (network.measured_at - since + MS / 2) / MS;
+}
+
+static inline struct sockaddr_un address_of(char host)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    snprintf(address.sun_path + 1, sizeof(address.sun_path) - 1, "%c-tenure-%d", host, getpid());
+    return address;
+}
+
+int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints,
+                struct addrinfo **found)
+{
+    (void)port;
+    bool is_literal = strlen(host) == 1;
+    if (!is_literal && (hints->ai_flags & AI_NUMERICHOST) != 0) {
+        return EAI_NONAME;
+    }
+    network.lookups_count += !is_literal;
+    const char *hosts = is_literal ? host : network.addresses;
+    if (hosts == NULL) {
+        return network.lookup_error;
+    }
+    size_t count = strlen(hosts);
+    struct addrinfo *list = calloc(count, sizeof(*list) + sizeof(struct sockaddr_un));
+    struct sockaddr_un *addresses = (void *)(list + count);
+    for (size_t i = 0; i < count; i++) {
+        addresses[i] = address_of(hosts[i]);
+        list[i].ai_addr = (struct sockaddr *)&addresses[i];
+        list[i].ai_addrlen = sizeof(addresses[i]);
+        list[i].ai_next = i + 1 < count ? &list[i + 1] : NULL;
+    }
+    *found = list;
+    return 0;
+}
+
+void freeaddrinfo(struct addrinfo *list)
+{
+    free(list);
+}
+
+/* ---- The servers, under the mutex ------------------------------------------------------------ */
+
+static inline void close_peer(struct peer *peer)
+{
+    if (peer->socket >= 0) {
+        SSL_free(peer->session);
+        close(peer->socket);
+        free(peer->input);
+        free(peer->output);
+        *peer = (struct peer){.socket = -1};
+    }
+}
+
+__attribute__((format(printf, 2, 3))) static inline void queue_output(struct peer *peer,
+                                                                      const char *format, ...)
+{
+    char *text;
+    va_list arguments;
+    va_start(arguments, format);
+    size_t bytes = (size_t)vasprintf(&text, format, arguments);
+    va_end(arguments);
+    peer->output = realloc(peer->output, peer->output_end + bytes + 1);
+    memcpy(peer->output + peer->output_end, text, bytes);
+    peer->output_end += bytes;
+    free(text);
+}
+
+static inline void send_answer(struct peer *peer, const char *answer)
+{
+    if (strncmp(answer, "STREAM", 6) == 0) {
+        network.stream = peer;
+        queue_output(peer, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n");
+        answer += answer[6] == ' ' ? 7 : 6;
+    }
+    if (strcmp(answer, "CLOSE") == 0) {
+        close_peer(peer);
+    } else if (strcmp(answer, "END") == 0) {
+        queue_output(peer, "0\r\n\r\n");
+    } else if (strncmp(answer, "RAW ", 4) == 0) {
+        network.stream = peer;
+        queue_output(peer, "%s", answer + 4);
+    } else if (*answer >= '1' && *answer <= '5') {
+        queue_output(peer, "HTTP/1.1 %.3s -\r\nContent-Length: %zu\r\n\r\n%s", answer,
+                     strlen(answer + 4), answer + 4);
+    } else if (*answer != '\0' && strcmp(answer, "HANG") != 0) {
+        queue_output(peer, "%zx\r\n%s\r\n", strlen(answer), answer);
+    }
+}
+
+static inline void play_request(struct peer *peer, const char *body)
+{
+    const struct step *step = &network.steps[network.played_count];
+    bool is_expected = network.played_count < network.steps_count && step->request != NULL;
+    const char *pattern = is_expected ? step->request : "+ # no request";
+    const char *token = strstr(peer->input, "\r\nAuthorization: ");
+    char time[32];
+    char number[32];
+    char *request;
+    long long ms = (long long)((simulated_now - network.request_at + MS / 2) / MS);
+    /* poll() rounds each wait up to whole milliseconds. */
+    snprintf(time, sizeof(time), "+%lld ", ms - (ms > 1 && ms == strtoll(pattern, NULL, 10) + 1));
+    snprintf(number, sizeof(number), "#%d", (int)(peer - network.peers) + 1);
+    snprintf(network.head, sizeof(network.head), "%.*s", (int)(body - peer->input), peer->input);
+    int length = asprintf(&request, "%s%c%s %.*s%s%s%s%.*s", *pattern == '+' ? time : "",
+                          peer->host, strchr(pattern, '#') != NULL ? number : "",
+                          (int)(strstr(peer->input, " HTTP/1.1\r\n") - peer->input), peer->input,
+                          *body != '\0' ? " " : "", body, token != NULL ? " token=" : "",
+                          token != NULL ? (int)strcspn(token + 17, "\r") : 0,
+                          token != NULL ? token + 17 : "");
+    if (length < 0 || !matches(pattern, request)) {
+        fprintf(stderr, "step %zu of the script is\n  %s\nbut the request is\n  %.2000s\n",
+                network.played_count + 1, pattern, request);
+        abort(); /* the client's code is on the stack, perhaps in another thread */
+    }
+    free(request);
+    network.played_count++;
+    network.step_at = network.request_at = simulated_now;
+    peer->answer = step->answer;
+    peer->answer_at = simulated_now + step->delay_ns;
+    peer->input_bytes = 0;
+}
+
+/* As read() or write(), but 0 means "not now", and -1 that the connection has ended. */
+static inline ssize_t transfer(struct peer *peer, char *bytes, size_t size, bool is_write)
+{
+    if (peer->session == NULL) {
+        ssize_t count = is_write ? send(peer->socket, bytes, size, MSG_NOSIGNAL)
+                                 : recv(peer->socket, bytes, size, 0);
+        return count > 0 ? count : count < 0 && errno == EAGAIN ? 0 : -1;
+    }
+    int count = is_write ? SSL_write(peer->session, bytes, (int)size)
+                         : SSL_read(peer->session, bytes, (int)size);
+    int error = SSL_get_error(peer->session, count);
+    ERR_clear_error();
+    return count > 0                                                       ? count
+           : error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE ? 0
+                                                                           : -1;
+}
+
+static inline void serve_peer(struct peer *peer)
+{
+    enum { PART = 65536 };
+    ssize_t count = 1;
+    while (count > 0) {
+        peer->input = realloc(peer->input, peer->input_bytes + PART + 1);
+        count = transfer(peer, peer->input + peer->input_bytes, PART, false);
+        peer->input_bytes += count > 0 ? (size_t)count : 0;
+    }
+    peer->input[peer->input_bytes] = '\0';
+    const char *end = strstr(peer->input, "\r\n\r\n");
+    if (end != NULL && strlen(end + 4) == strtoul(strstr(peer->input, "Length: ") + 8, NULL, 10)) {
+        play_request(peer, end + 4);
+    }
+    if (count < 0) {
+        close_peer(peer);
+    } else if (peer->answer != NULL && simulated_now >= peer->answer_at) {
+        const char *answer = peer->answer;
+        peer->answer = NULL;
+        send_answer(peer, answer);
+    }
+    while (peer->output_start < peer->output_end &&
+           (count = transfer(peer, peer->output + peer->output_start,
+                             peer->output_end - peer->output_start, true)) > 0) {
+        peer->output_start += (size_t)count;
+    }
+}
+
+static inline void accept_peers(void)
+{
+    for (int i = 0; i < LISTENERS; i++) {
+        int socket;
+        while (network.peers_count < PEERS_MAX &&
+               (socket = accept4(network.listeners[i], NULL, NULL, SOCK_NONBLOCK)) >= 0) {
+            struct peer *peer = &network.peers[network.peers_count++];
+            *peer = (struct peer){.socket = socket, .host = "abcdz"[i]};
+            if (network.tls != NULL) {
+                peer->session = SSL_new(network.tls);
+                SSL_set_fd(peer->session, socket);
+                SSL_set_accept_state(peer->session);
+            }
+        }
+    }
+}
+
+/* Do what is due. Returns the time of the servers' next action. */
+static inline tn_time serve(void)
+{
+    tn_time next = TN_TIME_NEVER;
+    const struct step *step = &network.steps[network.played_count];
+    if (network.played_count < network.steps_count && step->request == NULL &&
+        simulated_now >= network.step_at + step->delay_ns) {
+        if (network.stream->socket >= 0) {
+            send_answer(network.stream, step->answer);
+        }
+        network.played_count++;
+        network.step_at = simulated_now;
+    }
+    accept_peers();
+    for (struct peer *peer = network.peers; peer < network.peers + network.peers_count; peer++) {
+        if (peer->socket >= 0) {
+            serve_peer(peer);
+        }
+        next = peer->answer != NULL ? tn__smaller(next, peer->answer_at) : next;
+    }
+    step = &network.steps[network.played_count];
+    return network.played_count < network.steps_count && step->request == NULL
+               ? tn__smaller(next, network.step_at + step->delay_ns)
+               : next;
+}
+
+/* ---- poll() ---------------------------------------------------------------------------------- */
+
+static inline int poll_really(struct pollfd *fds, nfds_t count, long wait_ms)
+{
+    struct timespec time = {wait_ms / 1000, wait_ms % 1000 * 1000000};
+    int ready = (int)syscall(SYS_ppoll, fds, count, &time, NULL, 0);
+    for (nfds_t i = 0; i < count; i++) {
+        struct sockaddr_un address = {0};
+        socklen_t size = sizeof(address);
+        if (fds[i].revents != 0 &&
+            getpeername(fds[i].fd, (struct sockaddr *)&address, &size) == 0 &&
+            address.sun_path[1] == 'z') {
+            fds[i].revents = 0;
+            ready--;
+        }
+    }
+    return ready;
+}
+
+/* Set while a test waits for lookups, whose threads need real time. */
+static bool (*is_lookup_running)(void);
+
+int poll(struct pollfd *fds, nfds_t count, int wait_ms)
+{
+    bool is_main = gettid() == getpid();
+    tn_time end = simulated_now + (tn_time)wait_ms * MS;
+    for (;;) {
+        bool needs_time = is_lookup_running != NULL && is_lookup_running();
+        pthread_mutex_lock(&network_mutex);
+        tn_time next = tn__smaller(serve(), end);
+        bool has_steps = network.played_count < network.steps_count || next < end;
+        int ready = poll_really(fds, count, 0);
+        bool is_over = ready != 0 || simulated_now >= end;
+        bool jumps = !needs_time && (is_main || (has_steps && network.threads_move_clock));
+        if (!is_over && jumps) {
+            simulated_now = tn__larger(simulated_now, next);
+        }
+        network.is_thread_idle = !is_over && !is_main && !has_steps;
+        pthread_mutex_unlock(&network_mutex);
+        if (is_over) {
+            return ready;
+        }
+        if (is_main && wait_ms >= 3600000 && next == end && jumps) {
+            fprintf(stderr, "the client waits for ever after step %zu\n", network.played_count);
+            abort();
+        }
+        if (!jumps) {
+            usleep(200);
+        }
+    }
+}
+
+/* ---- For the tests --------------------------------------------------------------------------- */
+
+static inline void add_step(const char *request, tn_time delay_ns, const char *answer)
+{
+    assert_true(network.steps_count + 1 < STEPS_MAX);
+    pthread_mutex_lock(&network_mutex);
+    network.steps[network.steps_count++] =
+        (struct step){request != NULL ? expand(request) : NULL, expand(answer), delay_ns};
+    network.is_thread_idle = false;
+    pthread_mutex_unlock(&network_mutex);
+}
+
+static inline void pass_time(int ms)
+{
+    assert_int_equal(poll(NULL, 0, ms), 0);
+}
+
+/* Let the client's other thread run until it has played the script, and waits again. */
+static inline void await_thread(void)
+{
+    network.is_thread_idle = false;
+    network.threads_move_clock = true;
+    for (int waited_ms = 0; !network.is_thread_idle; waited_ms++) {
+        assert_true(waited_ms < REAL_PATIENCE_MS);
+        usleep(1000);
+    }
+    network.threads_move_clock = false;
+}
+
+/* The same until it makes a descriptor readable. */
+static inline void await_readable(int descriptor)
+{
+    struct pollfd input = {.fd = descriptor, .events = POLLIN};
+    network.threads_move_clock = true;
+    for (int waited_ms = 0; poll_really(&input, 1, 1) != 1; waited_ms++) {
+        assert_true(waited_ms < REAL_PATIENCE_MS);
+    }
+    network.threads_move_clock = false;
+}
+
+/* The hosts of the open connections, the oldest first. */
+static inline const char *open_connections(void)
+{
+    static char hosts[PEERS_MAX + 1];
+    size_t count = 0;
+    pthread_mutex_lock(&network_mutex);
+    (void)serve();
+    for (size_t i = 0; i < network.peers_count; i++) {
+        hosts[count] = network.peers[i].host;
+        count += network.peers[i].socket >= 0;
+    }
+    pthread_mutex_unlock(&network_mutex);
+    hosts[count] = '\0';
+    return hosts;
+}
+
+static inline int count_descriptors(void)
+{
+    int count = 0;
+    for (int descriptor = 0; descriptor < 1024; descriptor++) {
+        count += fcntl(descriptor, F_GETFD) >= 0;
+    }
+    return count;
+}
+
+static inline int open_network(void **state)
+{
+    (void)state;
+    memset(&network, 0, sizeof(network));
+    signal(SIGPIPE, SIG_IGN); /* OpenSSL writes for the servers */
+    network.descriptors_count = count_descriptors();
+    network.step_at = network.request_at = network.measured_at = simulated_now;
+    for (int i = 0; i < LISTENERS; i++) {
+        const struct sockaddr_un address = address_of("abcdz"[i]);
+        int listener = network.listeners[i] = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0);
+        assert_int_equal(bind(listener, (const struct sockaddr *)&address, sizeof(address)), 0);
+        assert_int_equal(listen(listener, PEERS_MAX), 0);
+    }
+    return 0;
+}
+
+/* The client must have played the whole script, and have closed its descriptors. */
+static inline int close_network(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < network.peers_count; i++) {
+        close_peer(&network.peers[i]);
+    }
+    for (int i = 0; i < LISTENERS; i++) {
+        close(network.listeners[i]);
+    }
+    for (size_t i = 0; i < network.steps_count; i++) {
+        free(network.steps[i].request);
+        free(network.steps[i].answer);
+    }
+    SSL_CTX_free(network.tls);
+    assert_int_equal(network.played_count, network.steps_count);
+    /* The thread of a lookup closes its descriptor a moment after its result. */
+    for (int waited_ms = 0; network.lookups_count > 0 && waited_ms < REAL_PATIENCE_MS &&
+                            count_descriptors() != network.descriptors_count;
+         waited_ms++) {
+        usleep(1000);
+    }
+    assert_int_equal(count_descriptors(), network.descriptors_count);
+    return 0;
+}
+
+#endif
