@@ -550,6 +550,69 @@ static void P3_each_attempt_is_repeated_at_its_own_time(void **state)
     end(bench);
 }
 
+static void
+H3_a_yield_has_succeeded_if_the_member_releases_or_renews_after_three_leases(void **state)
+{
+    (void)state;
+    const tn_time interval = 10 * D_P;
+    for (uint32_t i = 0; i < 4; i++) { /* a release, a renewal, one too early, a move to it */
+        struct bench *bench = owning(1, TN_TURN_NONE);
+        tn_time begin = bench->now;
+        hear(bench, 2, PREPARE, ballot(5, 2));
+        timer_at(bench, view_x(bench).deadline);
+        bench->now = begin + 3 * D_P - (i == 2);
+        struct tn_ballot first = ballot(6, i == 3 ? 3 : 2);
+        hear(bench, tn_ballot_node(first), ACCEPT, first);
+        if (i == 0) {
+            hear(bench, 2, LEARN, first, .remaining = D_P);
+            hear(bench, 2, RELEASE, first);
+        } else {
+            hear(bench, 2, ACCEPT, ballot(7, 2), .lease = i == 3 ? first : (struct tn_ballot){0});
+        }
+        bench->now += D_A;
+        renew_until(bench, begin + interval);
+        hear(bench, 2, PREPARE, ballot(8, 2));
+        assert_int_equal(view_x(bench).leaving, i < 2);
+        end(bench);
+    }
+}
+
+static void H8_a_contender_without_turns_lets_a_rival_have_two_round_trips(void **state)
+{
+    (void)state;
+    struct tn__round_trips trips = {0};
+    tn__round_trips_add(&trips, 1, 10 * MS);
+    for (uint16_t turn = 0; turn <= 1; turn++) {
+        struct bench *bench = settled(8, TN_OBSERVE_ONLINE);
+        tn__lease_follow_round_trips(bench->lease, &trips);
+        hear(bench, 3, PREPARE, ballot(1, 3));
+        request_x(bench, ACQUIRE, .priority = 1, .turn = turn ? TN_TURN_TRY : TN_TURN_NONE);
+        bench->now = tn_lease_deadline(bench->lease) - MS;
+        hear(bench, 2, PREPARE, ballot(5, 2));
+        assert_int_equal(await_attempt(bench), turn ? MS : 20 * MS);
+        end(bench);
+    }
+}
+
+static void H7_silent_members_get_one_more_round_trip_after_a_majority_has_answered(void **state)
+{
+    (void)state;
+    struct tn__round_trips trips = {0};
+    tn__round_trips_add(&trips, 1, 10 * MS);
+    struct bench *bench = settled(8, TN_OBSERVE_ONLINE);
+    tn__lease_follow_round_trips(bench->lease, &trips);
+    request_x(bench, ACQUIRE, .turn = TN_TURN_WAIT);
+    const tn_time waits[] = {10 * MS, 10 * MS, 10 * MS, 20 * MS}; /* then as long as the retries */
+    for (uint32_t i = 0; i < 4; i++) {
+        struct tn_ballot attempt = step_attempt(bench);
+        hear(bench, 2, REJECTED, attempt);
+        assert_int_equal(tn_lease_deadline(bench->lease), bench->now + D_P / 16);
+        hear(bench, 1, PROMISE, attempt);
+        assert_int_equal(await_attempt(bench), waits[i]);
+    }
+    end(bench);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -584,6 +647,10 @@ int main(void)
         cmocka_unit_test(H1_a_successor_that_is_outbid_between_two_answers_sends_no_accept),
         cmocka_unit_test(H1_the_head_start_covers_the_links_that_are_not_measured),
         cmocka_unit_test(P3_each_attempt_is_repeated_at_its_own_time),
+        cmocka_unit_test(
+            H3_a_yield_has_succeeded_if_the_member_releases_or_renews_after_three_leases),
+        cmocka_unit_test(H8_a_contender_without_turns_lets_a_rival_have_two_round_trips),
+        cmocka_unit_test(H7_silent_members_get_one_more_round_trip_after_a_majority_has_answered),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,10 +6,7 @@
 
 #include <cmocka.h>
 
-#include "support/log_cluster.h"
-
-#define FAR (3600 * TN_SECOND)
-#define MS TN_MILLISECOND
+#include "support/log_tap.h"
 
 /* A cluster with a prefix; those of `odd` have another chain over it, as if their disks had
  * lied. */
@@ -131,6 +128,42 @@ static void C3_equal_chains_stop_nobody(void **state)
     cluster_free(cluster);
 }
 
+static void report_chain(struct log_cluster *cluster, uint32_t from, uint64_t slot, bool agrees)
+{
+    struct tn_log_message answer = {.kind = TN_LOG_HEARTBEAT_ANSWER,
+                                    .ballot = cluster_ballot(cluster, 0, 1),
+                                    .committed = slot,
+                                    .checksum_slot = slot};
+    for (uint64_t i = 1; i <= slot; i++) {
+        answer.checksum = tn_log_checksum(answer.checksum, i, &cluster->chosen[i]);
+    }
+    answer.checksum ^= !agrees;
+    cluster_forge(cluster, from, 0, &answer);
+}
+
+static void C3_only_members_that_agree_at_the_slot_and_never_differ_can_stop_another(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(5, NULL);
+    struct log_tap tap = {.to = 8, .loses = {KIND(HEARTBEAT_ANSWER), 0, 0, KIND(HEARTBEAT)}};
+    tap_begin(cluster, &tap);
+    cluster_propose(cluster, 0, 3);
+    cluster_pass(cluster, 0);
+    report_chain(cluster, 1, 2, true);
+    report_chain(cluster, 2, 2, true);
+    report_chain(cluster, 2, 3, false);
+    report_chain(cluster, 4, 1, true);
+    report_chain(cluster, 3, 2, false);
+    report_chain(cluster, 3, 3, false);
+    assert_int_equal(cluster->mail_count, 0);
+    cluster_pass(cluster, 2 * TN_SECOND);
+    assert_int_equal(tap.last[TN_LOG_HEARTBEAT].flags, 0);
+    report_chain(cluster, 4, 2, true);
+    report_chain(cluster, 3, 3, false);
+    assert_int_equal(tap.last[TN_LOG_HEARTBEAT].flags, TN_LOG_FLAG_DIVERGED);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -140,6 +173,7 @@ int main(void)
         cmocka_unit_test(C3_without_a_majority_on_either_side_nobody_stops),
         cmocka_unit_test(C3_two_of_five_stop),
         cmocka_unit_test(C3_equal_chains_stop_nobody),
+        cmocka_unit_test(C3_only_members_that_agree_at_the_slot_and_never_differ_can_stop_another),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

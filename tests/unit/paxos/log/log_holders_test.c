@@ -476,6 +476,51 @@ static void R2_a_bar_doubles_up_to_eight_seconds_and_is_short_again_after_a_good
     cluster_free(cluster);
 }
 
+static void R7_a_holder_asks_no_majority_of_a_configuration_that_its_read_waits_for(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(3);
+    hold(cluster, 1);
+    cluster_propose_configuration(cluster, 0, &(struct tn_log_value){.voters = 7, .version = 2});
+    cluster_deliver(cluster, cluster_find(cluster, TN_LOG_ACCEPT, 0, 1));
+    uint64_t read = cluster_read(cluster, 1);
+    for (uint32_t i = 0; i < 100 && !is_read(cluster, 1, read); i++) {
+        assert_int_equal(cluster_mails(cluster, TN_LOG_READ), 0);
+        cluster_deliver(cluster, 0);
+    }
+    assert_true(is_read(cluster, 1, read));
+    cluster_free(cluster);
+}
+
+static void
+R2_a_renewal_is_shorter_by_the_time_for_which_a_slot_has_waited_for_the_holder(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(3);
+    assert_true(gets_lease(cluster));
+    tn_time end = cluster->now + LENGTH;
+    cluster_propose(cluster, 0, 1);
+    cluster_deliver(cluster, cluster_find(cluster, TN_LOG_ACCEPT, 0, 2));
+    cluster_deliver(cluster, cluster_find(cluster, TN_LOG_ACCEPTED, 2, 0));
+    cluster->now += 10 * MS;
+    assert_true(gets_lease(cluster));
+    assert_int_equal(reads_of(cluster, 0).holders_until, end);
+    cluster_forge(cluster, 2, 0, &(struct tn_log_message){.kind = TN_LOG_LEASE_ASK, .id = 1});
+    assert_int_equal(reads_of(cluster, 0).holders_until, end + 10 * MS); /* that one has voted */
+    cluster_free(cluster);
+}
+
+static void R2_a_member_that_has_not_answered_a_run_gets_no_lease(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(3);
+    cluster->cut = 2 | 4;
+    cluster_propose(cluster, 0, 1);
+    cluster_run(cluster, cluster->now + 200 * MS);
+    assert_false(gets_lease(cluster));
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -501,6 +546,10 @@ int main(void)
         cmocka_unit_test(R6_only_holders_are_asked_to_end_their_leases_and_only_once),
         cmocka_unit_test(
             R2_a_bar_doubles_up_to_eight_seconds_and_is_short_again_after_a_good_while),
+        cmocka_unit_test(R7_a_holder_asks_no_majority_of_a_configuration_that_its_read_waits_for),
+        cmocka_unit_test(
+            R2_a_renewal_is_shorter_by_the_time_for_which_a_slot_has_waited_for_the_holder),
+        cmocka_unit_test(R2_a_member_that_has_not_answered_a_run_gets_no_lease),
     };
     return cmocka_run_group_tests_name("log_holders", tests, NULL, NULL);
 }

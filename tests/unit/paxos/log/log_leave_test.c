@@ -246,13 +246,13 @@ static void the_wait_after_a_lost_attempt_doubles_four_times_at_most(void **stat
     for (uint32_t i = 0; i < 40; i++) {
         struct tn_log_ballot higher = log_cluster_status(cluster, 0).ballot;
         higher.node = 2;
-        refuse(cluster, TN_LOG_ABORT, higher);
+        refuse(cluster, i % 2 == 0 ? TN_LOG_ABORT : TN_LOG_SUGGEST, higher);
         tn_time begin = cluster->now;
         for (uint32_t k = 0; k < 4 && log_cluster_status(cluster, 0).ballot.node == 0; k++) {
             cluster_run(cluster, tn_log_deadline(LOG(0))); /* polls have timers, too */
         }
         tn_time wait = cluster->now - begin;
-        assert_true(wait < (100 * MS) << (i < 4 ? i : 4));
+        assert_in_range(wait, 1, ((100 * MS) << (i < 4 ? i : 4)) - 1);
         longest = wait > longest ? wait : longest;
         assert_int_equal(cluster_counters(cluster, 0).prepares, i + 2);
     }
@@ -296,6 +296,64 @@ static void C1_a_waiter_is_reported_once_and_only_to_a_leader_that_was_heard(voi
     cluster_free(cluster);
 }
 
+static void N4_a_message_of_a_leader_that_has_left_counts_only_if_it_cannot_be_older(void **state)
+{
+    (void)state;
+    for (uint64_t token = 1; token <= 2; token++) {
+        struct log_cluster *cluster = cluster_led(3, NULL);
+        const struct tn_log_message heartbeat = {.kind = TN_LOG_HEARTBEAT,
+                                                 .ballot = cluster_ballot(cluster, 0, token)};
+        report_left(cluster, 1, 0, TN__LOG_LEFT_SILENT);
+        cluster_propose(cluster, 1, 1);
+        cluster->now += 200 * MS - 1;
+        cluster_forge(cluster, 0, 1, &heartbeat);
+        assert_int_equal(cluster_mails(cluster, TN_LOG_FORWARD), token == 2);
+        cluster->now++;
+        cluster_forge(cluster, 0, 1, &heartbeat);
+        assert_int_equal(cluster_mails(cluster, TN_LOG_FORWARD), 1);
+        cluster_free(cluster);
+    }
+}
+
+static void a_vote_for_an_earlier_ballot_does_not_end_the_repetitions(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    cluster_propose(cluster, 0, 1);
+    cluster_drop_all(cluster);
+    const struct tn_log_message vote = {
+        .kind = TN_LOG_ACCEPTED, .ballot = cluster_ballot(cluster, 0, 0), .slot = 1, .slot_end = 2};
+    cluster_forge(cluster, 1, 0, &vote);
+    cluster->cut = 4;
+    cluster_pass(cluster, 200 * MS);
+    assert_int_equal(cluster->committed, 1);
+    cluster_free(cluster);
+}
+
+static void N9_a_late_answer_to_an_earlier_recall_does_not_release_the_next_forward(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    struct log_tap tap = {.from = 1, .to = 1, .loses[0] = KIND(FORWARD) | KIND(RECALL)};
+    cluster->level = TN_FEATURE_RECALLS;
+    tap_begin(cluster, &tap);
+    cluster_propose(cluster, 1, 1);
+    cluster_event(cluster, 1, TN_LOG_EVENT_CONNECTED, 2); /* no forward has gone there */
+    cluster_event(cluster, 1, TN_LOG_EVENT_CONNECTED, 0);
+    assert_int_equal(cluster_mails(cluster, TN_LOG_RECALL), 0);
+    struct tn_log_message answer = {.kind = TN_LOG_RECALL_ANSWER,
+                                    .stamp = tap.last[TN_LOG_FORWARD].stamp};
+    cluster_forge(cluster, 2, 1, &answer);
+    assert_int_equal(log_cluster_status(cluster, 1).waiting, 0);
+    cluster_forge(cluster, 0, 1, &answer);
+    assert_int_equal(log_cluster_status(cluster, 1).waiting, 1);
+    answer.stamp = tap.last[TN_LOG_RECALL].stamp;
+    cluster_forge(cluster, 0, 1, &answer);
+    assert_sent_at(tap, TN_LOG_FORWARD, 0, 0);
+    assert_sent_at(tap, TN_LOG_RECALL, 0);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -313,6 +371,9 @@ int main(void)
         cmocka_unit_test(
             V1_a_leader_outlasts_refusals_that_name_no_higher_ballot_and_reports_a_second_process),
         cmocka_unit_test(C1_a_waiter_is_reported_once_and_only_to_a_leader_that_was_heard),
+        cmocka_unit_test(N4_a_message_of_a_leader_that_has_left_counts_only_if_it_cannot_be_older),
+        cmocka_unit_test(a_vote_for_an_earlier_ballot_does_not_end_the_repetitions),
+        cmocka_unit_test(N9_a_late_answer_to_an_earlier_recall_does_not_release_the_next_forward),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,6 +11,7 @@
 
 #include <tenure/error.h>
 
+#include "common/base/numbers.h"
 #include "paxos/log/log_enlarge.h"
 #include "paxos/log/log_prefetch.h"
 #include "paxos/log/log_share.h"
@@ -229,6 +230,93 @@ static void the_lowest_values_in_memory_are_named_for_a_prefetch(void **state)
     cluster_free(cluster);
 }
 
+static void a_value_above_the_bound_of_memory_is_dropped_with_its_commit(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster =
+        cluster_led(3, &(struct tn_log_options){.window_slots = 16, .retain_bytes = 99});
+    commit_singly(cluster, 2);
+    assert_keeps(cluster, 1, 3, 2);
+    cluster_free(cluster);
+}
+
+static void N3_the_bytes_in_flight_and_those_that_the_own_disk_lacks_reach_their_bound(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(
+        3, &(struct tn_log_options){.window_slots = 16, .window_bytes = 300, .waiting_bytes = 500});
+    cluster->slow_disks = true;
+    cluster_propose(cluster, 0, 6);
+    assert_int_equal(cluster_counters(cluster, 0).busy, 1);
+    assert_int_equal(log_cluster_status(cluster, 0).proposed, 3);
+    cluster_deliver_all(cluster);
+    cluster_write_done(cluster, 1);
+    cluster_write_done(cluster, 2);
+    cluster_deliver_all(cluster);
+    assert_int_equal(cluster->committed, 3);
+    assert_int_equal(log_cluster_status(cluster, 0).proposed, 3);
+    assert_true(tn_log_deadline(LOG(0)) > cluster->now);
+    cluster_write_done(cluster, 0);
+    assert_int_equal(log_cluster_status(cluster, 0).proposed, 5);
+    cluster_free(cluster);
+}
+
+static void N3_a_leader_is_at_most_one_ring_ahead_of_its_own_disk(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster =
+        cluster_led(3, &(struct tn_log_options){.window_slots = 16, .waiting_max = 128});
+    cluster->slow_disks = true;
+    cluster_propose(cluster, 0, 64);
+    for (uint32_t i = 0; i < 30; i++) {
+        cluster_deliver_all(cluster);
+        cluster_write_done(cluster, 1 + i % 2);
+    }
+    cluster_event(cluster, 0, TN_LOG_EVENT_RESOLVE, 70);
+    cluster_propose(cluster, 0, 1);
+    assert_int_equal(cluster->committed, 64);
+    assert_int_equal(log_cluster_status(cluster, 0).proposed, 64);
+    assert_true(tn_log_deadline(LOG(0)) > cluster->now);
+    cluster_pass(cluster, 0);
+    assert_int_equal(cluster->committed, 70);
+    cluster_free(cluster);
+}
+
+static void N3_a_silent_follower_gets_its_bytes_and_no_slot_beyond_its_ring(void **state)
+{
+    (void)state;
+    for (uint32_t is_long = 0; is_long <= 1; is_long++) {
+        struct log_cluster *cluster =
+            cluster_led(3, &(struct tn_log_options){.window_slots = 16, .peer_bytes = 1000});
+        struct log_tap tap = {.to = 4, .loses[2] = ~0U};
+        tap_begin(cluster, &tap);
+        cluster->value_bytes = is_long ? 100 : 1;
+        for (uint32_t i = 0; i < (is_long ? 20 : 70); i++) {
+            cluster_propose(cluster, 0, 1);
+            cluster_pass(cluster, 0);
+            assert_int_equal(tap.count[TN_LOG_ACCEPT], tn__smaller(i + 1, is_long ? 10 : 64));
+        }
+        cluster_free(cluster);
+    }
+}
+
+static void J10_a_configuration_that_begins_costs_a_record_only_in_a_step_without_one(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    struct log_tap tap = {.loses = {0, KIND(HEARTBEAT), KIND(HEARTBEAT)}};
+    tap_begin(cluster, &tap);
+    cluster_propose_configuration(cluster, 0, &(struct tn_log_value){.voters = 7, .version = 2});
+    cluster_pass(cluster, 0);
+    assert_int_equal(cluster->nodes[0].disk->committed, 16);
+    uint64_t written = cluster->nodes[1].written;
+    cluster_propose(cluster, 0, 1);
+    cluster_pass(cluster, 0);
+    assert_int_equal(cluster->nodes[1].disk->committed, 16);
+    assert_int_equal(cluster->nodes[1].written, written + 1);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -241,6 +329,12 @@ int main(void)
         cmocka_unit_test(G7_a_machine_moves_to_larger_rings_with_its_slots_proposals_and_reads),
         cmocka_unit_test(a_later_entry_from_the_disk_replaces_an_earlier_one_of_its_slot),
         cmocka_unit_test(the_lowest_values_in_memory_are_named_for_a_prefetch),
+        cmocka_unit_test(a_value_above_the_bound_of_memory_is_dropped_with_its_commit),
+        cmocka_unit_test(
+            N3_the_bytes_in_flight_and_those_that_the_own_disk_lacks_reach_their_bound),
+        cmocka_unit_test(N3_a_leader_is_at_most_one_ring_ahead_of_its_own_disk),
+        cmocka_unit_test(N3_a_silent_follower_gets_its_bytes_and_no_slot_beyond_its_ring),
+        cmocka_unit_test(J10_a_configuration_that_begins_costs_a_record_only_in_a_step_without_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

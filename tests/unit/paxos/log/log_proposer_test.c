@@ -550,6 +550,28 @@ static void N2_random_histories_propose_what_the_model_proposes(void **state)
     }
 }
 
+/* Slots 1 and 1 + CAPACITY have the same place in the ring. */
+static void N2_a_late_vote_for_a_committed_slot_counts_for_no_later_slot(void **state)
+{
+    (void)state;
+    struct object object = fresh(7, CAPACITY, 1);
+    begin(&object, 1);
+    promise(&object, 0, 1, NULL, 0);
+    promise(&object, 1, 1, NULL, 0);
+    for (uint32_t i = 1; i <= CAPACITY; i++) {
+        const struct tn_log_value value = payload(i);
+        assert_int_equal(next(&object), TN__LOG_NEXT_FREE);
+        propose(&object, &value);
+    }
+    vote(&object, 0, 1, 2, 2 + CAPACITY);
+    vote(&object, 2, 1, 1, 3);
+    for (uint64_t slot = 2; slot <= 1 + CAPACITY; slot++) {
+        assert_int_equal(tn__log_proposer_chosen(&object.proposer, object.proposals,
+                                                 &object.configurations, slot),
+                         slot == 2);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -570,6 +592,7 @@ int main(void)
         cmocka_unit_test(
             a_majority_that_was_counted_leads_when_catch_up_comes_to_its_configuration),
         cmocka_unit_test(N2_random_histories_propose_what_the_model_proposes),
+        cmocka_unit_test(N2_a_late_vote_for_a_committed_slot_counts_for_no_later_slot),
     };
     return cmocka_run_group_tests_name("log_proposer", tests, NULL, NULL);
 }

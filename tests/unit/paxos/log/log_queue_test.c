@@ -348,6 +348,10 @@ static void Reads_3_a_leader_fills_the_slots_that_its_own_read_waits_for(void **
             .kind = TN_LOG_READ_ANSWER, .id = cluster->mail[0].message.id, .accepted = accepted};
         cluster_drop_all(cluster);
         cluster_forge(cluster, 1, 0, &answer);
+        cluster_fire(cluster, 0);
+        cluster->now += 200 * MS;
+        cluster_fire(cluster, 0); /* the repetition finds nothing more to do */
+        assert_true(tn_log_deadline(LOG(0)) > cluster->now);
         cluster_pass(cluster, 0);
         assert_int_equal(cluster->nodes[0].reads[read].done, accepted == 64);
         assert_int_equal(cluster_counters(cluster, 0).resolved, accepted == 64 ? 64 : 0);

@@ -339,6 +339,60 @@ static void an_incident_is_reported_once_a_second(void **state)
     cluster_free(cluster);
 }
 
+static void C1_a_waiter_hears_of_a_commit_at_once_only_if_no_accept_follows(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    struct log_tap tap = {.to = 2};
+    cluster_propose(cluster, 0, 1);
+    cluster_event(cluster, 1, TN_LOG_EVENT_AWAITED, 1);
+    cluster_pass(cluster, 0);
+    tap_begin(cluster, &tap);
+    cluster_propose(cluster, 0, 1);
+    cluster_propose(cluster, 0, 1);
+    cluster_pass(cluster, 0);
+    assert_sent_at(tap, TN_LOG_HEARTBEAT, 0);
+    assert_int_equal(cluster->nodes[1].committed, 3);
+    assert_int_equal(cluster->nodes[2].committed, 1);
+    cluster_free(cluster);
+}
+
+static void G3_at_most_40_quick_heartbeats_ask_whether_a_new_configuration_is_stored(void **state)
+{
+    (void)state;
+    for (uint32_t is_stored = 0; is_stored <= 1; is_stored++) {
+        struct log_cluster *cluster = cluster_led(3, NULL);
+        struct log_tap tap = {.to = 2};
+        cluster_propose_configuration(cluster, 0,
+                                      &(struct tn_log_value){.voters = 7, .version = 2});
+        cluster_pass(cluster, 0);
+        for (uint32_t node = 1; node < 3; node++) {
+            cluster_event(cluster, node, TN_LOG_EVENT_STORE_FULL, !is_stored);
+        }
+        tap_begin(cluster, &tap);
+        cluster_pass(cluster, 2900 * MS);
+        assert_in_range(tap.count[TN_LOG_HEARTBEAT], is_stored ? 3 : 40, is_stored ? 6 : 40);
+        cluster_free(cluster);
+    }
+}
+
+static void
+R1_a_read_lease_is_requested_once_a_heartbeat_time_and_renewed_after_its_half(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    struct log_tap tap = {.from = 1, .to = 1, .loses[1] = KIND(LEASE_GRANT)};
+    tap_begin(cluster, &tap);
+    for (uint32_t i = 0; i < 4; i++) {
+        tap.loses[1] = i < 2 ? tap.loses[1] : 0;
+        cluster_read(cluster, 1);
+        cluster_pass(cluster, 25 * MS);
+    }
+    cluster_pass(cluster, TN_SECOND);
+    assert_sent_at(tap, TN_LOG_LEASE_ASK, 0, 50, 124); /* the lease is 150 ms less the drift */
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -361,6 +415,10 @@ int main(void)
         cmocka_unit_test(N4_a_refused_forward_is_repeated_after_one_heartbeat_time),
         cmocka_unit_test(N4_a_former_leader_gets_no_second_forward_until_it_is_named_again),
         cmocka_unit_test(an_incident_is_reported_once_a_second),
+        cmocka_unit_test(C1_a_waiter_hears_of_a_commit_at_once_only_if_no_accept_follows),
+        cmocka_unit_test(G3_at_most_40_quick_heartbeats_ask_whether_a_new_configuration_is_stored),
+        cmocka_unit_test(
+            R1_a_read_lease_is_requested_once_a_heartbeat_time_and_renewed_after_its_half),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
