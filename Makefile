@@ -249,6 +249,7 @@ recipes: build ## each procedure of the manual on three hosts; SERVER=etcd tries
 hosts: test-setup build ## as root: the recipes under systemd, Podman, Docker and kubelet; ONLY=name
 	@tools/setup.sh test hosts
 	@for name in kubernetes hosts dockerd emulators; do tools/unpack.sh $$name || true; done
+	@tests/hosts/debian_root.sh $$TN_DEBIAN_SUITE >/dev/null || true # a test has no network
 	@$(RUNNER) --build build --set long --only 'hosts/$(ONLY)*'
 
 upgrade: setup ## upgrade three hosts under load, from the last release or from OLD=commit or build
