@@ -52,6 +52,9 @@ static void other_fields_are_no_pairs(void **state)
     expect(HEADER ",\"other\":[{\"key\":\"eA==\"}],\"kvs\":[{\"key\":\"YQ==\",\"note\":\"value\","
                   "\"inner\":{\"value\":\"eA==\"},\"text\":\"}]\"}],\"last\":[{\"key\":\"eA==\"}]}",
            "a=;");
+    expect(HEADER ",\"kvs\":[{\"a\":\"key\",\"eA==\":1,\"b\":\"value\",\"eA==\":1}]}", "=;");
+    expect(HEADER ",\"kvz\":[{}],\"kvs\":[{\"kez\":\"eA==\",\"lease\":\"eA==\"}]}", "=;");
+    expect(HEADER ",\"kvs\":[{\"keys\":\"eA==\",\"val\":\"eA==\",\"key\":\"eHh4!\"}]}", "=;");
 }
 
 static void answers_of_another_form_are_left_to_jansson(void **state)
@@ -59,6 +62,7 @@ static void answers_of_another_form_are_left_to_jansson(void **state)
     (void)state;
     expect("", NULL);
     expect("<html>}", NULL);
+    expect("{\"header\":{}", "");
     expect("{\"kvs\":[{\"key\":\"YQ==\"}],\"header\":{}}", NULL);
     expect(HEADER ",\"kvs\":[{\"key\":\"Pz8\\/\"}]}", NULL);
     expect(HEADER ",\"kvs\":[{\"key\":\"YQ", NULL);

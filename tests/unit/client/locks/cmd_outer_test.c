@@ -53,7 +53,11 @@ static void each_lock_of_a_chain_is_found(void **state)
     enter("a \xc3\xb6", "slow", "1");
     enter("b", "fast", "2");
     enter("b", "slow", "3");
+    setenv("TENURE_LOCK_LEASE", "9", 1);
     json_t *outer = tn__outer_read();
+    unsetenv("TENURE_LOCK_LEASE");
+    assert_null(json_object_get(json_array_get(outer, 1), "lease"));
+    assert_string_equal(json_string_value(json_object_get(json_array_get(outer, 2), "lease")), "9");
     assert_int_equal(json_array_size(outer), 3);
     assert_non_null(tn__outer_find(outer, "a \xc3\xb6", "slow"));
     assert_null(tn__outer_find(outer, "a \xc3\xb6", "fast"));

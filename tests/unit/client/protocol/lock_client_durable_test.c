@@ -406,6 +406,39 @@ static void only_a_live_lock_gets_more_time_for_its_revocation(void **state)
     EXPECT("REVOKE@1 2000ms lease=1");
 }
 
+static void a_watch_that_cannot_be_opened_is_a_fault_however_long_it_took(void **state)
+{
+    (void)state;
+    START(2, FOREVER, DURABLE);
+    put_key();
+    ANSWER(READ_QUEUE, 0, OK, .queue = queue_of("w"));
+    ANSWER(OPEN_WATCH, 0, TIMEOUT);
+    expect_call(TN_LOCK_OP_HAS_MAJORITY, 1);
+}
+
+static void only_the_first_read_of_the_queue_can_show_a_deadlock(void **state)
+{
+    (void)state;
+    START(1, FOREVER, READER, .has_durable_outer = true);
+    put_key();
+    ANSWER(READ_QUEUE, 0, OK, .queue = queue_of("w"));
+    ANSWER(OPEN_WATCH, 0, OK);
+    TAKE(DELETED, .is_of_stream = true);
+    ANSWER(READ_QUEUE, 0, OK, .queue = queue_of("W")); /* a window has only a part of the keys */
+    expect_call(TN_LOCK_OP_OPEN_WATCH, 0);
+}
+
+static void a_revocation_is_not_extended_while_it_has_time(void **state)
+{
+    (void)state;
+    hold_durable(2);
+    release();
+    ANSWER(REVOKE, 0, TIMEOUT);
+    ANSWER(REVOKE, 1, UNREACHABLE);
+    STEP("SLEEP 50ms drops=1", TIMEOUT);
+    EXPECT("REVOKE@1 474ms lease=1");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -428,6 +461,9 @@ int main(void)
         cmocka_unit_test(at_most_two_renewals_stay_outstanding),
         cmocka_unit_test(a_revocation_is_repeated_for_two_seconds),
         cmocka_unit_test(only_a_live_lock_gets_more_time_for_its_revocation),
+        cmocka_unit_test(a_watch_that_cannot_be_opened_is_a_fault_however_long_it_took),
+        cmocka_unit_test(only_the_first_read_of_the_queue_can_show_a_deadlock),
+        cmocka_unit_test(a_revocation_is_not_extended_while_it_has_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

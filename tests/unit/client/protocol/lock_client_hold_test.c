@@ -492,6 +492,52 @@ static void a_detached_lock_is_followed_without_a_session(void **state)
     EXPECT("IDLE");
 }
 
+static void an_adoption_with_less_time_than_the_lock_has_does_not_lower_the_usual_time(void **state)
+{
+    (void)state;
+    hold_adoptable(3);
+    TAKE(MOVED, .is_of_stream = true, .successor = 1);
+    TAKE(TIMEOUT);
+    ANSWER(OPEN_SESSION, 1, OK);
+    TAKE(GRANTED, .is_of_stream = true, .id = "b", .valid_ns = LEASE / 4, .is_adoptable = true);
+    TAKE(TIMEOUT);
+    expect_call(TN_LOCK_OP_OPEN_SESSION, 2);
+}
+
+static void a_silent_adoption_is_followed_by_no_renewal_at_a_member_that_has_failed(void **state)
+{
+    (void)state;
+    hold_with_endpoints(3);
+    ANSWER(RENEW, 0, UNREACHABLE);
+    TAKE(TIMEOUT);
+    ANSWER(OPEN_SESSION, 1, TIMEOUT);
+    STEP("HOLD 0ms closes", TIMEOUT);
+    EXPECT("OPEN_SESSION@2 1200ms id=a request=1 stream drops=1");
+}
+
+static void a_lock_that_an_adoption_shows_as_ended_gets_no_further_request(void **state)
+{
+    (void)state;
+    hold_with_endpoints(3);
+    ANSWER(RENEW, 0, TIMEOUT);
+    TAKE(TIMEOUT);
+    ANSWER(OPEN_SESSION, 1, NOT_FOUND);
+    EXPECT("HOLD forever closes");
+    REASON(UNKNOWN_ID, false);
+}
+
+static void a_release_keeps_the_reason_of_a_loss(void **state)
+{
+    (void)state;
+    hold_adoptable(2);
+    TAKE(LOST, .is_of_stream = true, .why = TN_LOCK_WHY_EXPIRED);
+    release();
+    ANSWER(RELEASE, 0, NOT_FOUND);
+    ANSWER(OPEN_SESSION, 1, OK);
+    TAKE(QUEUED, .is_of_stream = true, .id = "a");
+    REASON(EXPIRED, false);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -519,6 +565,11 @@ int main(void)
         cmocka_unit_test(a_lock_that_ends_is_released_only_by_its_id),
         cmocka_unit_test(an_expired_lock_is_never_acquired_for_its_release),
         cmocka_unit_test(a_detached_lock_is_followed_without_a_session),
+        cmocka_unit_test(
+            an_adoption_with_less_time_than_the_lock_has_does_not_lower_the_usual_time),
+        cmocka_unit_test(a_silent_adoption_is_followed_by_no_renewal_at_a_member_that_has_failed),
+        cmocka_unit_test(a_lock_that_an_adoption_shows_as_ended_gets_no_further_request),
+        cmocka_unit_test(a_release_keeps_the_reason_of_a_loss),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

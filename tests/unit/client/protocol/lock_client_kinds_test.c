@@ -601,6 +601,30 @@ static void a_waiter_that_finds_no_owner_reads_the_keys_once(void **state)
     assert_int_equal(client.phase, TN_LOCK_PHASE_CHECKING);
 }
 
+static void a_client_in_the_queue_keeps_its_key_after_a_fault(void **state)
+{
+    (void)state;
+    join_queue();
+    ANSWER(READ_QUEUE, 0, UNAVAILABLE);
+    pass_random_pause(200 * MS);
+    EXPECT("KEEP_ALIVE@0 5000ms lease=1");
+}
+
+static void a_waiter_reads_no_keys_for_the_wait_of_a_former_session(void **state)
+{
+    (void)state;
+    start(2);
+    pass_probes(0);
+    ANSWER(OPEN_SESSION, 0, OK);
+    TAKE(QUEUED, .is_of_stream = true, .id = "a");
+    TAKE(UNAVAILABLE, .is_of_stream = true);
+    pass_probes(1);
+    ANSWER(OPEN_SESSION, 1, OK);
+    TAKE(TIMEOUT);
+    ANSWER(HAS_MAJORITY, 1, OK);
+    EXPECT("SLEEP 750ms listens");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -631,6 +655,8 @@ int main(void)
         cmocka_unit_test(a_client_at_the_head_stays_unless_the_plain_lock_has_a_holder),
         cmocka_unit_test(a_client_that_cannot_join_pauses_between_its_tries),
         cmocka_unit_test(a_waiter_that_finds_no_owner_reads_the_keys_once),
+        cmocka_unit_test(a_client_in_the_queue_keeps_its_key_after_a_fault),
+        cmocka_unit_test(a_waiter_reads_no_keys_for_the_wait_of_a_former_session),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

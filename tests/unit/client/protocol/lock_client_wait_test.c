@@ -223,6 +223,7 @@ static void a_try_goes_on_at_a_sound_member_until_the_session_is_silent(void **s
     STEP("SLEEP 2000ms listens", TIMEOUT);
     STEP("SLEEP 998ms listens", TIMEOUT);
     STEP("CAN_GRANT@0 1000ms", OK);
+    EXPECT("SLEEP 2000ms listens");
     now = heard_at + 25 * TN_SECOND - MS;
     STEP("SLEEP 0ms listens", TIMEOUT);
     STEP("CAN_GRANT@0 1000ms", OK);
@@ -484,6 +485,24 @@ static void the_claim_of_a_waiter_releases_its_wait_at_its_member(void **state)
     EXPECT("IDLE closes");
 }
 
+static void a_fault_of_another_endpoint_does_not_move_the_choice(void **state)
+{
+    (void)state;
+    struct tn__lock_endpoints four = {.count = 4};
+    tn__lock_endpoints_leave(&four, 2);
+    assert_true(four.current == 0 && four.silent == 4);
+}
+
+static void a_witness_that_reports_its_health_stays_a_witness(void **state)
+{
+    (void)state;
+    START(1, TN_LOCK_ONCE, 0);
+    ANSWER(OPEN_SESSION, 0, HELD);
+    endpoints.witnesses = 1;
+    ANSWER(CAN_GRANT, 0, OK);
+    assert_int_equal(endpoints.witnesses, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -513,6 +532,8 @@ int main(void)
         cmocka_unit_test(a_repeated_acquire_releases_only_a_wait_that_remains),
         cmocka_unit_test(a_waiter_that_has_sent_no_acquire_releases_nothing),
         cmocka_unit_test(the_claim_of_a_waiter_releases_its_wait_at_its_member),
+        cmocka_unit_test(a_fault_of_another_endpoint_does_not_move_the_choice),
+        cmocka_unit_test(a_witness_that_reports_its_health_stays_a_witness),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
