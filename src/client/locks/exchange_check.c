@@ -1,4 +1,5 @@
 /* The requests of the check for the other kind of lock: see exchange.h. */
+#include <errno.h>
 #include <string.h>
 
 #include "client/locks/exchange.h"
@@ -14,17 +15,28 @@ static bool shows_holder(const json_t *who)
                                 tn__json_number(who, "waiting", 0) == 0;
 }
 
+/* A request that lacks memory is repeated, because a refusal would skip the check. */
+static bool post(struct tn__exchange *exchange, const char *path, json_t *body)
+{
+    if (body == NULL) {
+        tn__exchange_fail(exchange, TN_LOCK_GOT_UNAVAILABLE, "memory", "out of memory");
+        return false;
+    }
+    return tn__exchange_call(exchange, path, body);
+}
+
 static bool try_plain_lock(struct tn__exchange *exchange)
 {
+    errno = 0;
     json_t *body = json_pack("{s:s, s:s, s:o, s:I, s:I}", "name", exchange->keeper->name, "label",
                              TN_KIND_LABEL, "request_id", tn__exchange_request_id(exchange),
                              "ttl_ms", (json_int_t)(TN_KIND_TTL_NS / TN_MILLISECOND), "wait_ms",
                              (json_int_t)(exchange->action->wait_ns / TN_MILLISECOND));
-    if (body == NULL) { /* the name is not UTF-8, so no plain lock has it */
+    if (body == NULL && errno != ENOMEM) { /* the name is not UTF-8, so no plain lock has it */
         exchange->event.kind = TN_LOCK_GOT_REFUSED;
         return false;
     }
-    return tn__exchange_call(exchange, "/v1/acquire", body);
+    return post(exchange, "/v1/acquire", body);
 }
 
 /* True: the answer is a JSON object. */
@@ -35,8 +47,7 @@ static bool send_request(struct tn__exchange *exchange)
     case TN_LOCK_OP_CHECK_KEYS:
         return tn__exchange_get(exchange, "/v1/durable?", table);
     case TN_LOCK_OP_CHECK_QUEUE:
-        return tn__exchange_call(exchange, "/v3/kv/range",
-                                 tn__queue_request(exchange->keeper->name));
+        return post(exchange, "/v3/kv/range", tn__queue_request(exchange->keeper->name));
     case TN_LOCK_OP_CHECK_STALL:
         return tn__exchange_get(exchange, "/v1/durable?stalled=1&", table);
     case TN_LOCK_OP_CHECK_QUERY:

@@ -1,4 +1,5 @@
 /* The requests and the session of a plain lock (api.md): see exchange.h. */
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -123,7 +124,12 @@ static void acquire(struct tn__exchange *exchange, bool is_session)
     if (!log_in_first(exchange)) {
         return;
     }
+    errno = 0;
     json_t *body = acquire_body(exchange, is_session);
+    if (body == NULL && errno == ENOMEM) {
+        tn__exchange_fail(exchange, TN_LOCK_GOT_REFUSED, "memory", "out of memory");
+        return;
+    }
     if (body == NULL) {
         tn__exchange_fail(exchange, TN_LOCK_GOT_REFUSED, "usage",
                           "--label and --table must be UTF-8");

@@ -21,13 +21,17 @@ json_t *tn__queue_request(const char *name)
                                                            "sort_target", "CREATE"));
 }
 
-struct tn__durable_mode tn__queue_mode(const json_t *pair, size_t name_bytes)
+/* The suffix of a client's key shows its lock mode. Any other key is foreign. False: out of memory,
+ * so the mode is unknown. */
+static bool read_mode(const json_t *pair, size_t name_bytes, struct tn__durable_mode *mode)
 {
     struct tn__json_bytes key = tn__json_decode(pair, "key");
-    struct tn__durable_mode mode =
-        tn__durable_parse(key.at, key.count, name_bytes, tn__json_integer(pair, "lease"));
+    if (key.at == NULL) {
+        return false;
+    }
+    *mode = tn__durable_parse(key.at, key.count, name_bytes, tn__json_integer(pair, "lease"));
     free(key.at);
-    return mode;
+    return true;
 }
 
 bool tn__queue_open(struct tn__key_queue *queue, const char *name, const json_t *answer)
@@ -40,10 +44,11 @@ bool tn__queue_open(struct tn__key_queue *queue, const char *name, const json_t 
     };
     while (queue->modes != NULL && queue->count < count) {
         json_t *pair = json_array_get(pairs, count - 1 - queue->count);
-        if (json_array_append(queue->pairs, pair) != 0) {
+        if (json_array_append(queue->pairs, pair) != 0 ||
+            !read_mode(pair, strlen(name), &queue->modes[queue->count])) {
             return false;
         }
-        queue->modes[queue->count++] = tn__queue_mode(pair, strlen(name));
+        queue->count++;
     }
     return queue->modes != NULL;
 }

@@ -28,11 +28,6 @@ void tn__queue_close(struct tn__key_queue *queue);
 /* The fencing token of the key at this position in the queue: the revision that created the key. */
 int64_t tn__queue_token(const struct tn__key_queue *queue, size_t position);
 
-/* Each client of a lock has a key below NAME/, whose suffix shows its lock mode: writer, reader or
- * limited (semaphore). Return that mode for the etcd key-value pair `pair`. A key with any other
- * suffix has the mode "foreign". `name_bytes` is the length of NAME. */
-struct tn__durable_mode tn__queue_mode(const json_t *pair, size_t name_bytes);
-
 /* Write a lock mode to `text`: "exclusive", "shared", "limit N" or "no lock". Returns `text`. */
 const char *tn__queue_mode_text(char text[TN_QUEUE_MODE_BYTES], struct tn__durable_mode mode);
 

@@ -40,10 +40,12 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/un.h>
+#include <threads.h>
 #include <unistd.h>
 
 #include "common/base/numbers.h"
 #include "common/os/clock.h"
+#include "unit/client/scripted_memory.h"
 #include "unit/client/scripted_texts.h"
 
 #define MS ((tn_time)TN_MILLISECOND)
@@ -82,13 +84,15 @@ static struct {
     struct peer *stream;
     struct step steps[STEPS_MAX];
     size_t steps_count;
-    size_t played_count;
+    atomic_size_t played_count;
     tn_time step_at;
     tn_time request_at;
     tn_time measured_at;
     char head[1024]; /* of the last request */
     SSL_CTX *tls;    /* of new connections; NULL: they are plain */
+    bool is_table;   /* each request gets the answer of the first step that matches it */
     int descriptors_count;
+    size_t blocks_count;
     const char *_Atomic addresses; /* one letter for each; NULL: `lookup_error` */
     atomic_int lookup_error;
     atomic_int lookups_count;
@@ -99,6 +103,17 @@ static struct {
 static pthread_mutex_t network_mutex = PTHREAD_MUTEX_INITIALIZER;
 /* Far ahead of the real clock, so that no timerfd expires by itself. Each reading adds 1 ns. */
 static _Atomic(tn_time) simulated_now = 1000000000 * TN_SECOND;
+
+#if !TN_SLOW_BUILD
+/* A thread may unlock only a mutex that is locked. mtx_unlock() does not call this function. */
+int pthread_mutex_unlock(pthread_mutex_t *mutex)
+{
+    if (pthread_mutex_trylock(mutex) == 0) {
+        abort();
+    }
+    return mtx_unlock((mtx_t *)mutex) == thrd_success ? 0 : EINVAL;
+}
+#endif
 
 /* ---- The clock and the resolver -------------------------------------------------------------- */
 
@@ -141,7 +156,10 @@ int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints
         return network.lookup_error;
     }
     size_t count = strlen(hosts);
+    int allocations = allocations_until_failure;
+    allocations_until_failure = 0; /* the resolver has memory */
     struct addrinfo *list = calloc(count, sizeof(*list) + sizeof(struct sockaddr_un));
+    allocations_until_failure = allocations;
     struct sockaddr_un *addresses = (void *)(list + count);
     for (size_t i = 0; i < count; i++) {
         addresses[i] = address_of(hosts[i]);
@@ -227,13 +245,18 @@ static inline void play_request(struct peer *peer, const char *body)
                           *body != '\0' ? " " : "", body, token != NULL ? " token=" : "",
                           token != NULL ? (int)strcspn(token + 17, "\r") : 0,
                           token != NULL ? token + 17 : "");
+    while (network.is_table && length >= 0 && step[1].request != NULL &&
+           !matches(pattern, request)) {
+        pattern = (++step)->request;
+    }
     if (length < 0 || !matches(pattern, request)) {
         fprintf(stderr, "step %zu of the script is\n  %s\nbut the request is\n  %.2000s\n",
                 network.played_count + 1, pattern, request);
         abort(); /* the client's code is on the stack, perhaps in another thread */
     }
     free(request);
-    network.played_count++;
+    network.played_count += !network.is_table;
+    spares_jansson = true;
     network.step_at = network.request_at = simulated_now;
     peer->answer = step->answer;
     peer->answer_at = simulated_now + step->delay_ns;
@@ -357,7 +380,10 @@ int poll(struct pollfd *fds, nfds_t count, int wait_ms)
     for (;;) {
         bool needs_time = is_lookup_running != NULL && is_lookup_running();
         pthread_mutex_lock(&network_mutex);
+        int allocations = allocations_until_failure;
+        allocations_until_failure = 0; /* the servers have memory */
         tn_time next = tn__smaller(serve(), end);
+        allocations_until_failure = allocations;
         bool has_steps = network.played_count < network.steps_count || next < end;
         int ready = poll_really(fds, count, 0);
         bool is_over = ready != 0 || simulated_now >= end;
@@ -409,7 +435,16 @@ static inline void await_thread(void)
     network.threads_move_clock = false;
 }
 
-/* The same until it makes a descriptor readable. */
+/* Wait until other threads have sent the script's requests. The clock stands still. */
+static inline void await_request(void)
+{
+    for (int waited_ms = 0; network.played_count < network.steps_count; waited_ms++) {
+        assert_true(waited_ms < REAL_PATIENCE_MS);
+        usleep(1000);
+    }
+}
+
+/* Let the other thread run until it makes a descriptor readable. */
 static inline void await_readable(int descriptor)
 {
     struct pollfd input = {.fd = descriptor, .events = POLLIN};
@@ -450,6 +485,8 @@ static inline int open_network(void **state)
     (void)state;
     memset(&network, 0, sizeof(network));
     signal(SIGPIPE, SIG_IGN); /* OpenSSL writes for the servers */
+    count_blocks();
+    network.blocks_count = blocks_count;
     network.descriptors_count = count_descriptors();
     network.step_at = network.request_at = network.measured_at = simulated_now;
     for (int i = 0; i < LISTENERS; i++) {
@@ -461,7 +498,7 @@ static inline int open_network(void **state)
     return 0;
 }
 
-/* The client must have played the whole script, and have closed its descriptors. */
+/* The client must have played the whole script, and have freed its descriptors and memory. */
 static inline int close_network(void **state)
 {
     (void)state;
@@ -476,14 +513,16 @@ static inline int close_network(void **state)
         free(network.steps[i].answer);
     }
     SSL_CTX_free(network.tls);
-    assert_int_equal(network.played_count, network.steps_count);
-    /* The thread of a lookup closes its descriptor a moment after its result. */
-    for (int waited_ms = 0; network.lookups_count > 0 && waited_ms < REAL_PATIENCE_MS &&
-                            count_descriptors() != network.descriptors_count;
+    assert_int_equal(network.played_count, network.is_table ? 0 : network.steps_count);
+    /* The thread of a lookup frees them a moment after its result. */
+    for (int waited_ms = 0;
+         network.lookups_count > 0 && waited_ms < REAL_PATIENCE_MS &&
+         (count_descriptors() != network.descriptors_count || blocks_count != network.blocks_count);
          waited_ms++) {
         usleep(1000);
     }
     assert_int_equal(count_descriptors(), network.descriptors_count);
+    assert_int_equal(blocks_count, network.blocks_count);
     return 0;
 }
 

@@ -18,7 +18,8 @@ static struct tn__http_answer answer;
 static int open_http(void **state)
 {
     answer = (struct tn__http_answer){0};
-    return open_network(state) + tn__http_open(&http, "a:1", NULL);
+    int result = open_network(state);
+    return result + tn__http_open(&http, "a:1", NULL);
 }
 
 static int close_http(void **state)
@@ -73,6 +74,8 @@ static void the_scheme_or_else_the_files_decide_on_tls(void **state)
         assert_int_equal(http.secure, rows[i].is_secure);
         assert_int_equal(http.wake, -1);
     }
+    tn__http_close(&http);
+    assert_int_equal(tn__http_open(&http, "a:0", NULL), TN_ERROR_INVALID);
 }
 
 static void a_request_names_its_host(void **state)

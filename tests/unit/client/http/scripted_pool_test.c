@@ -34,9 +34,10 @@ static bool awaits_lookup(void)
 
 static int open_pool(void **state)
 {
+    int result = open_network(state);
     pool = tn__pool_open(NULL, NULL);
     is_lookup_running = awaits_lookup;
-    return open_network(state);
+    return result;
 }
 
 static int close_pool(void **state)
@@ -335,6 +336,7 @@ static void an_idle_connection_that_has_ended_does_not_count_against_its_address
     tn__http_release(&http);
     tn__http_distrust(&http); /* it no longer has that connection */
     get("b#3 GET /", "200 ");
+    assert_int_equal(pool->endpoints->choice.silent, 1);
 }
 
 static void addresses_keep_their_order_and_state_across_lookups(void **state)
@@ -418,6 +420,119 @@ static void only_sixteen_addresses_of_a_name_are_used(void **state)
     get("a GET /", "200 ");
 }
 
+static void fewer_handshakes_begin_at_once_at_a_near_server(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *endpoint;
+        int trip_ms; /* of another endpoint; 0: none has answered */
+        size_t count;
+    } rows[] = {{"https://z:1", 0, 8}, {"z:1", 5, 8}, {"https://z:2", 5, 3}};
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        size_t former_count = network.peers_count;
+        pool->trip_ns = (tn_time)rows[i].trip_ms * MS;
+        use(rows[i].endpoint);
+        for (int calls = 0; calls < 10; calls++) {
+            assert_int_equal(connect_within(1), TN_ERROR_TIMEOUT);
+        }
+        assert_int_equal(network.peers_count - former_count, rows[i].count);
+    }
+}
+
+static void a_parked_connection_that_fails_does_not_count_against_its_address(void **state)
+{
+    (void)state;
+    network.addresses = "ab";
+    use("name:1");
+    get("a GET /", "200 ");
+    tn__http_disconnect(&http);
+    http.wake = eventfd(1, 0);
+    assert_int_equal(connect_within(1000), TN_ERROR_CANCELLED);
+    close(http.wake);
+    http.wake = -1;
+    close_peer(&network.peers[1]);
+    get("a#3 GET /", "200 ");
+}
+
+static void a_parked_connection_that_a_later_one_has_overtaken_is_dropped(void **state)
+{
+    (void)state;
+    use("z:1");
+    assert_int_equal(connect_within(1), TN_ERROR_TIMEOUT);
+    pool->endpoints->addresses[0].overtaken_at = tn__clock_now();
+    assert_int_equal(connect_within(1), TN_ERROR_TIMEOUT);
+    assert_true(network.peers_count == 2 && network.peers[1].socket >= 0);
+    assert_string_equal(open_connections(), "z");
+}
+
+static void a_request_that_ends_leaves_the_other_waiters_and_wakes_them(void **state)
+{
+    (void)state;
+    struct tn__pool_waiter other = {.wake = eventfd(0, EFD_NONBLOCK)};
+    eventfd_t count;
+    for (int is_parked = 0; is_parked < 2; is_parked++) {
+        use(is_parked ? "z:1" : "x:1");
+        assert_int_not_equal(connect_within(1), TN_OK);
+        struct tn__pool_endpoint *endpoint = tn__pool_find(pool, &http);
+        endpoint->waiters = &other;
+        assert_int_not_equal(connect_within(1), TN_OK);
+        assert_true(endpoint->waiters == &other && other.next == NULL);
+        assert_int_equal(eventfd_read(other.wake, &count), 0);
+        endpoint->waiters = NULL;
+    }
+    close(other.wake);
+}
+
+static void parked_connections_that_become_ready_are_kept(void **state)
+{
+    (void)state;
+    use("a:1");
+    http.wake = eventfd(1, 0);
+    assert_int_equal(connect_within(1000), TN_ERROR_CANCELLED);
+    close(http.wake);
+    http.wake = -1;
+    assert_int_equal(connect_within(0), TN_OK); /* even without any time */
+    assert_false(tn__http_is_new(&http));
+    assert_null(pool->endpoints->attempts);
+    assert_int_not_equal(pool->endpoints->addresses[0].overtaken_at, 0);
+}
+
+static void a_cancelled_call_does_not_blame_its_address(void **state)
+{
+    (void)state;
+    network.addresses = "ab";
+    use("name:1");
+    get("a GET /", "200 ");
+    tn__http_disconnect(&http);
+    http.wake = eventfd(1, 0);
+    for (int calls = 0; calls < 2; calls++) { /* the second one finds a parked connection */
+        assert_int_equal(connect_within(1000), TN_ERROR_CANCELLED);
+        assert_int_equal(pool->endpoints->choice.silent, 0);
+    }
+    assert_int_equal(network.peers_count, 2);
+    close(http.wake);
+}
+
+static void a_call_without_time_takes_an_idle_connection_in_spite_of_a_parked_one(void **state)
+{
+    (void)state;
+    network.addresses = "za";
+    use("name:1");
+    get("a GET /", "200 ");
+    tn__http_release(&http);
+    assert_int_equal(connect_within(0), TN_OK);
+}
+
+static void new_certificates_retire_no_plain_connection(void **state)
+{
+    (void)state;
+    use("a:1");
+    get("a#1 GET /", "200 ");
+    tn__http_release(&http);
+    pool->cache.version++;
+    get("a#1 GET /", "200 ");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -441,6 +556,14 @@ int main(void)
         WITH_POOL(a_running_lookup_may_replace_addresses_that_refuse),
         WITH_POOL(addresses_stay_without_a_name_server_and_go_with_their_name),
         WITH_POOL(only_sixteen_addresses_of_a_name_are_used),
+        WITH_POOL(fewer_handshakes_begin_at_once_at_a_near_server),
+        WITH_POOL(a_parked_connection_that_fails_does_not_count_against_its_address),
+        WITH_POOL(a_parked_connection_that_a_later_one_has_overtaken_is_dropped),
+        WITH_POOL(a_request_that_ends_leaves_the_other_waiters_and_wakes_them),
+        WITH_POOL(parked_connections_that_become_ready_are_kept),
+        WITH_POOL(a_cancelled_call_does_not_blame_its_address),
+        WITH_POOL(a_call_without_time_takes_an_idle_connection_in_spite_of_a_parked_one),
+        WITH_POOL(new_certificates_retire_no_plain_connection),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,7 +2,7 @@
 #define _GNU_SOURCE
 #include <limits.h>
 #include <sys/prctl.h>
-#include <sys/stat.h>
+#include <sys/wait.h>
 
 #include "client/http/client_http.h"
 #include "client/http/key_files.h"
@@ -77,6 +77,11 @@ static int close_client(void **state)
     tn__http_close(&http);
     tn__pool_close(pool);
     pool = NULL;
+    pid_t child = fork(); /* it waits until no thread is inside OpenSSL */
+    if (child == 0) {
+        _exit(0);
+    }
+    assert_int_equal(waitpid(child, NULL, 0), child);
     assert_warnings("");
     return close_network(state);
 }
@@ -424,6 +429,29 @@ static void the_names_of_the_key_files_show_which_key_signs(void **state)
     run("rm keys/*");
 }
 
+static void a_secure_connection_that_ends_is_not_called_the_wrong_port(void **state)
+{
+    (void)state;
+    show_certificate("node");
+    CLIENT(LOCALHOST, .ca_file = "ca.pem");
+    assert_int_equal(tn__http_connect(&http, IN(1000)), TN_OK);
+    pass_time(1);
+    assert_int_equal(SSL_shutdown(network.peers[0].session), 0);
+    SERVE("a POST /", "HANG");
+    assert_int_equal(call(NULL), TN_ERROR_CLOSED);
+    assert_matches(http.why, LOCALHOST " ended the connection");
+    assert_string_equal(open_connections(), "");
+}
+
+static void an_expired_certificate_of_the_client_is_no_reason_for_other_faults(void **state)
+{
+    (void)state;
+    show_certificate("stranger");
+    CLIENT(LOCALHOST, .ca_file = "ca.pem", .certificate_file = "expired.pem",
+           .key_file = "expired.key");
+    expect_failure("the certificate of " LOCALHOST " is not accepted*");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -442,6 +470,8 @@ int main(void)
         WITH_TLS(files_that_do_not_load_are_reported_once_and_tried_each_second),
         WITH_TLS(each_file_in_use_is_watched_for_changes),
         WITH_TLS(the_names_of_the_key_files_show_which_key_signs),
+        WITH_TLS(a_secure_connection_that_ends_is_not_called_the_wrong_port),
+        WITH_TLS(an_expired_certificate_of_the_client_is_no_reason_for_other_faults),
     };
     return cmocka_run_group_tests(tests, make_files, remove_files);
 }

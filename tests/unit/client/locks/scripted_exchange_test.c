@@ -508,6 +508,22 @@ static void a_check_logs_in_only_without_a_prompt(void **state)
     ASK(CHECK_KEYS, "GET * token=T", "200 {}", OK);
 }
 
+static void a_lack_of_memory_neither_skips_the_check_nor_blames_the_options(void **state)
+{
+    (void)state;
+    static const enum tn__lock_operation operations[] = {
+        TN_LOCK_OP_CHECK_ACQUIRE, TN_LOCK_OP_CHECK_QUEUE, TN_LOCK_OP_ACQUIRE};
+    if (TN_SLOW_BUILD) {
+        skip(); /* its allocator is the sanitizer's */
+    }
+    for (size_t i = 0; i < 3; i++) {
+        spares_jansson = false;
+        allocations_until_failure = 1;
+        assert_int_equal(run(operations[i]), i < 2 ? TN_LOCK_GOT_UNAVAILABLE : TN_LOCK_GOT_REFUSED);
+        assert_string_equal(EVENT.text, "out of memory");
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -532,6 +548,7 @@ int main(void)
         WITH_KEEPER(a_durable_client_queries_or_tries_the_plain_lock),
         WITH_KEEPER(the_plain_lock_of_another_check_is_no_holder),
         WITH_KEEPER(a_check_logs_in_only_without_a_prompt),
+        WITH_KEEPER(a_lack_of_memory_neither_skips_the_check_nor_blames_the_options),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

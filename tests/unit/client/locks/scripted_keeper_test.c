@@ -527,6 +527,28 @@ static void a_loss_is_explained_with_what_would_have_prevented_it(void **state)
     expect_fault(TN_LOCK_WHY_STOPPING, "200 {}", "its server is stopping");
 }
 
+static void note_urgency(const struct tn__http *http)
+{
+    keep_warning(http->is_urgent ? "!" : "-", NULL);
+}
+
+static void only_requests_on_which_a_lock_or_a_place_depends_are_urgent(void **state)
+{
+    (void)state;
+    KEEPER("a", DURABLE);
+    serve_key(QUEUE_OF("{'key':'<n/1>','lease':'1','create_revision':'4'}"));
+    SERVE("a POST /v3/watch *", "STREAM");
+    SERVE("a POST /v3/lease/keepalive *", LEASE_RENEWED);
+    SERVE("a POST /v3/kv/range *", KEY_EXISTS);
+    SERVE("a POST /v3/kv/range *", DENIED);
+    SERVE("a POST /v3/lease/revoke *", "200 {}");
+    tn__http_observe((struct tn__http_observer){.on_wait = note_urgency});
+    assert_false(tn__keeper_lock(&keeper, TN_TIME_NEVER));
+    tn__http_observe((struct tn__http_observer){0});
+    assert_warnings("-|-|-|-|-|!|!|-|!|");
+    assert_true(!caller.nodes[0].is_urgent && caller.nodes[0].wake == -1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -549,6 +571,7 @@ int main(void)
         WITH_KEEPER(each_reason_has_its_sentence),
         WITH_KEEPER(a_ttl_above_the_lease_time_gets_one_warning),
         WITH_KEEPER(a_loss_is_explained_with_what_would_have_prevented_it),
+        WITH_KEEPER(only_requests_on_which_a_lock_or_a_place_depends_are_urgent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

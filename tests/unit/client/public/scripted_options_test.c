@@ -20,12 +20,17 @@ static int open_other(const char *const *list)
     return error;
 }
 
+static void forget_options(void)
+{
+    tn__client_options_free(&options);
+    options = (struct tn__client_options){0};
+}
+
 static void read_options(const char *const *list)
 {
     struct tn__text text;
     tn__text_init(&text, WHY);
-    tn__client_options_free(&options);
-    options = (struct tn__client_options){0};
+    forget_options();
     OK(tn__client_options_read(&options, list, &text));
 }
 
@@ -64,6 +69,7 @@ static void a_bad_option_is_named_without_its_value(void **state)
     REFUSES("timeout: *soon*", "timeout=soon");
     REFUSES("endpoints: write at least one HOST:PORT", "endpoints= ,");
     REFUSES("endpoints: *HOST:PORT*", "endpoints=a:1,b");
+    REFUSES("endpoints: *", "endpoints=a:0");
     REFUSES("endpoints: there are more than 16*", repeat("endpoints=", "a:1,", 17));
     REFUSES("endpoints: *one is too long", repeat("endpoints=", "a", 512));
     REFUSES("the options cert and key belong together", "cert=c");
@@ -106,6 +112,7 @@ static void an_option_comes_before_its_variable(void **state)
     FAILS(open_other(NULL), INVALID, "TENURE_TIMEOUT: write a time*");
     assert_int_equal(unsetenv("TENURE_TIMEOUT") + setenv("TENURE_LOCK_OUTER", "{}", 1), 0);
     FAILS(open_other(NULL), INVALID, "TENURE_LOCK_OUTER was changed*");
+    forget_options();
 }
 
 static void a_password_comes_from_the_user_or_else_from_its_file(void **state)
@@ -122,6 +129,7 @@ static void a_password_comes_from_the_user_or_else_from_its_file(void **state)
     assert_matches(options.login, "{'name':'ann','password':'first'}");
     REFUSES("user: the name and the password must be UTF-8", "user=ann", option);
     assert_int_equal(close(ends[0]) + close(ends[1]), 0);
+    forget_options();
 }
 
 static void the_options_of_a_lock_choose_its_kind(void **state)

@@ -85,6 +85,9 @@ static void a_cancelled_client_ends_its_call_and_begins_no_other(void **state)
     OK(tn_client_open(LIST("endpoints=x:1"), cancel_client, NULL, &client, WHY));
     FAILS(get(60000), CANCELLED, "the client was cancelled");
     assert_int_equal(elapsed_ms(), 50);
+    tn_client_close(client);
+    OK(tn_client_open(LIST("endpoints=x:1"), cancel_client, NULL, &client, WHY));
+    FAILS(tn_client_list(client, "", 0, 60 * TN_SECOND, &list, WHY), CANCELLED, "*");
     REOPEN("endpoints=a:1");
     tn_client_cancel(client);
     FAILS(get(0), CANCELLED, "*");

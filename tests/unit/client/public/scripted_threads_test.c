@@ -1,7 +1,9 @@
 /* Locks and watches of tenure/client.h, which have threads of their own. */
 #define _GNU_SOURCE
 #include <sys/timerfd.h>
+#include <sys/wait.h>
 
+#include "client/public/client_internal.h"
 #include "unit/client/public/scripted_client.h"
 
 #define RANGE "a POST /v3/kv/range "
@@ -375,6 +377,58 @@ static void a_watch_without_descriptors_is_not_made(void **state)
     }
 }
 
+/* The results of a child's calls. Each must be false, or TN_ERROR_CLOSED. */
+static bool is_all_closed(void)
+{
+    const struct tn_write write = {.key = "k"};
+    struct tn_pair *pair;
+    tn_client_cancel(client);
+    bool is_closed = !tn_lock_held(lock, NULL, NULL) && !tn_watch_in_touch(watch) &&
+                     tn_client_get(client, "k", 0, &pair, WHY) == TN_ERROR_CLOSED &&
+                     tn_client_write(client, &write, 1, lock, 0, NULL, WHY) == TN_ERROR_CLOSED &&
+                     tn_watch_next(watch, TN_SECOND, &event, WHY) == TN_ERROR_CLOSED &&
+                     tn_lock_close(lock, WHY) == TN_ERROR_CLOSED;
+    tn_watch_close(watch);
+    tn_client_close(client);
+    return is_closed && elapsed_ms() == 0;
+}
+
+static void a_child_process_can_neither_use_nor_end_what_its_parent_has(void **state)
+{
+    (void)state;
+    int status;
+    serve_plain_lock();
+    take(NULL);
+    SERVE(RANGE "*", "HANG");
+    OK(tn_client_watch(client, "k", false, 0, &watch, WHY));
+    await_request();
+    (void)elapsed_ms();
+    pthread_mutex_lock(&network_mutex);
+    pid_t child = fork();
+    pthread_mutex_unlock(&network_mutex);
+    if (child == 0) {
+        _exit(is_all_closed() ? 0 : 1);
+    }
+    assert_true(waitpid(child, &status, 0) == child && status == 0);
+    assert_false(is_readable(tn_lock_fd(lock)) || is_readable(client->cancel));
+    tn_watch_close(watch);
+    release();
+}
+
+static void a_lock_has_its_deadline_before_its_thread_runs(void **state)
+{
+    (void)state;
+    for (int locks = 0; locks < 3; locks++) { /* the later ones reuse the thread */
+        serve_plain_lock();
+        OK(tn_client_lock(client, "n", NULL, 0, &lock, WHY));
+        assert_int_equal(ms_until_deadline(), 8000);
+        await_thread();
+        SERVE("+2000 a POST /v1/renew *", RENEWED);
+        await_thread();
+        release();
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -392,6 +446,8 @@ int main(void)
         WITH_CLIENT(a_watch_that_the_server_cancels_goes_on_without_a_gap),
         WITH_CLIENT(a_watch_shares_its_token_and_falls_out_of_touch_by_itself),
         WITH_CLIENT(a_watch_without_descriptors_is_not_made),
+        WITH_CLIENT(a_child_process_can_neither_use_nor_end_what_its_parent_has),
+        WITH_CLIENT(a_lock_has_its_deadline_before_its_thread_runs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
