@@ -23,8 +23,9 @@
     "200 {'health':{'conditions':[{'name':'other'},{'name':'" name "','reason':'R'" more "}]}}"
 
 /* A session whose lock "h" has the token 7, and eight seconds. */
-#define GRANTED(more)                                                                              \
-    "STREAM {'event':'granted','holding':'h','token':7,'valid_ms':8000,'ttl_ms':8000" more "}\n"
+#define GRANTED(more) "STREAM " GRANT_LINE(more)
+#define GRANT_LINE(more)                                                                           \
+    "{'event':'granted','holding':'h','token':7,'valid_ms':8000,'ttl_ms':8000" more "}\n"
 #define QUEUED "STREAM {'event':'queued','holding':'w','remaining_ms':8000}\n"
 #define RENEWED "200 {'valid_ms':8000}"
 #define LEASE_RENEWED "200 {'result':{'TTL':'8'}}"

@@ -508,14 +508,12 @@ static void a_check_logs_in_only_without_a_prompt(void **state)
     ASK(CHECK_KEYS, "GET * token=T", "200 {}", OK);
 }
 
+#if !TN_SLOW_BUILD /* a sanitizer keeps its own allocator */
 static void a_lack_of_memory_neither_skips_the_check_nor_blames_the_options(void **state)
 {
     (void)state;
     static const enum tn__lock_operation operations[] = {
         TN_LOCK_OP_CHECK_ACQUIRE, TN_LOCK_OP_CHECK_QUEUE, TN_LOCK_OP_ACQUIRE};
-    if (TN_SLOW_BUILD) {
-        skip(); /* its allocator is the sanitizer's */
-    }
     for (size_t i = 0; i < 3; i++) {
         spares_jansson = false;
         allocations_until_failure = 1;
@@ -523,6 +521,7 @@ static void a_lack_of_memory_neither_skips_the_check_nor_blames_the_options(void
         assert_string_equal(EVENT.text, "out of memory");
     }
 }
+#endif
 
 int main(void)
 {
@@ -548,7 +547,9 @@ int main(void)
         WITH_KEEPER(a_durable_client_queries_or_tries_the_plain_lock),
         WITH_KEEPER(the_plain_lock_of_another_check_is_no_holder),
         WITH_KEEPER(a_check_logs_in_only_without_a_prompt),
+#if !TN_SLOW_BUILD
         WITH_KEEPER(a_lack_of_memory_neither_skips_the_check_nor_blames_the_options),
+#endif
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -285,7 +285,7 @@ static void a_grant_cuts_a_probe_short(void **state)
     SERVE("a POST /v1/acquire *", QUEUED);
     SERVE("+2000 a POST /v1/renew {'holding':'w'}", OWN_ERROR(404, "no_holding"));
     SERVE("+2000 a POST /v1/renew {'holding':'w'}", "HANG");
-    PUSH(100, GRANTED("") + strlen("STREAM "));
+    PUSH(100, GRANT_LINE(""));
     SERVE("+100 a GET /v1/durable?name=n", "200 {}");
     SERVE("a POST /v1/renew {'holding':'h'}", RENEWED);
     lock();
@@ -381,7 +381,7 @@ static void the_program_learns_of_each_phase_and_of_a_long_wait(void **state)
         keeper.advise_at = IN(1500);
         (void)elapsed_ms();
         SERVE("a POST /v1/acquire *", QUEUED);
-        PUSH(ms, GRANTED("") + strlen("STREAM "));
+        PUSH(ms, GRANT_LINE(""));
         SERVE("a GET /v1/durable?name=n", "200 {}");
         SERVE("a POST /v1/renew *", RENEWED);
         lock();
