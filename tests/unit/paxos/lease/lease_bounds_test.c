@@ -212,6 +212,45 @@ an_acceptor_reports_to_a_query_whether_it_has_a_lease_and_since_when_it_is_quiet
     end(bench);
 }
 
+static void a_frame_is_answered_item_by_item_and_a_malformed_one_is_left_out(void **state)
+{
+    (void)state;
+    struct bench *bench = settled(64, TN_OBSERVE_ONLINE);
+    struct tn_message items[40];
+    for (uint32_t i = 0; i < 40; i++) {
+        items[i] = about(bench, TN_MESSAGE_PREPARE, ballot(1, 2), (char[]){(char)('A' + i), 0});
+    }
+    items[20].table = 1;
+    step(bench, (struct tn_event){.kind = TN_EVENT_FRAME,
+                                  .from = 1,
+                                  .restart_word = ballot(1, 2).restart_word,
+                                  .items = items,
+                                  .items_count = 39});
+    assert_int_equal(bench->effects.messages_count, 38);
+    for (uint32_t i = 0; i < 38; i++) {
+        assert_int_equal(bench->effects.messages[i].name[0], 'A' + i + (i >= 20));
+    }
+    end(bench);
+}
+
+static void F4_a_failed_write_is_repeated_after_a_second_with_the_waits_of_all_tables(void **state)
+{
+    (void)state;
+    struct bench *bench = malloc(sizeof(*bench));
+    struct tn_lease_options options = {.tables_count = TN_TABLES_MAX};
+    for (uint32_t i = 0; i < TN_TABLES_MAX; i++) {
+        options.tables[i].names_max = 1;
+    }
+    start_with(bench, options);
+    timer_at(bench, bench->now);
+    step(bench, (struct tn_event){.kind = TN_EVENT_WRITE_FAILED,
+                                  .write = bench->effects.records[0].write});
+    assert_int_equal(tn_lease_deadline(bench->lease), bench->now + TN_SECOND);
+    timer_at(bench, bench->now + TN_SECOND);
+    assert_int_equal(write_record(bench).restart_wait_ns[TN_TABLES_MAX - 1], D_A);
+    end(bench);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -225,6 +264,8 @@ int main(void)
             F4_no_ballot_above_the_durable_ceiling_is_used_or_answered_after_a_failed_write),
         cmocka_unit_test(
             an_acceptor_reports_to_a_query_whether_it_has_a_lease_and_since_when_it_is_quiet),
+        cmocka_unit_test(a_frame_is_answered_item_by_item_and_a_malformed_one_is_left_out),
+        cmocka_unit_test(F4_a_failed_write_is_repeated_after_a_second_with_the_waits_of_all_tables),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -501,6 +501,7 @@ static void L2_without_announcements_only_a_connected_owner_itself_confirms_its_
         hear(bench, 3, CLOSED, attempt, .lease = ballot(5, 2), .remaining = D_P);
         assert_int_equal(step_notice(bench, TN_NOTICE_FAILED)->reason,
                          is_connected ? TN_REASON_CONTENDED : TN_REASON_HELD);
+        assert_int_equal(step_notice(bench, TN_NOTICE_FAILED)->node, 2);
         end(bench);
     }
 }
@@ -613,6 +614,78 @@ static void H7_silent_members_get_one_more_round_trip_after_a_majority_has_answe
     end(bench);
 }
 
+static void
+H6_an_acceptor_awaits_the_accept_of_an_heir_for_one_interval_unless_it_withdraws(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < 4; i++) { /* in time, too late, withdrawn, no heir */
+        struct bench *bench = settled(8, TN_OBSERVE_ONLINE);
+        hear(bench, 2, PREPARE, ballot(5, 2),
+             .lease = i < 3 ? ballot(4, 3) : (struct tn_ballot){0});
+        bench->now += D_P / 16 - (i != 1);
+        if (i == 2) {
+            hear(bench, 2, RELEASE, HINT(2));
+        }
+        assert_int_equal(hear(bench, 3, PREPARE, ballot(6, 3))->kind,
+                         i == 0 ? TN_MESSAGE_REJECTED : TN_MESSAGE_PROMISE);
+        assert_int_equal(hear(bench, 2, PREPARE, ballot(7, 2))->kind, TN_MESSAGE_PROMISE);
+        end(bench);
+    }
+}
+
+static void
+L2_a_majority_confirms_an_owner_only_if_its_announcement_may_have_been_missed(void **state)
+{
+    (void)state;
+    const uint64_t counter = ballot(5, 2).counter;
+    const struct {
+        uint64_t connected, latest; /* the counters in the owner's greeting and last frame */
+        bool is_held;
+    } rows[] = {{counter, counter, true}, {counter - 1, counter, false}, {0, counter - 1, true}};
+    for (uint32_t i = 0; i < 3; i++) {
+        struct bench *bench = settled(8, TN_OBSERVE_ONLINE);
+        struct tn_event event = {.kind = TN_EVENT_CONNECTED,
+                                 .from = 1,
+                                 .restart_word = ballot(0, 2).restart_word,
+                                 .counter = rows[i].connected};
+        step(bench, event);
+        event.kind = TN_EVENT_FRAME;
+        event.counter = rows[i].latest;
+        step(bench, event);
+        request_x(bench, ACQUIRE, .turn = TN_TURN_TRY);
+        struct tn_ballot attempt = step_attempt(bench);
+        hear(bench, 1, CLOSED, attempt, .lease = ballot(5, 2), .remaining = D_P);
+        hear(bench, 3, CLOSED, attempt, .lease = ballot(5, 2), .remaining = D_P);
+        assert_int_equal(step_notice(bench, TN_NOTICE_FAILED)->reason == TN_REASON_HELD,
+                         rows[i].is_held);
+        end(bench);
+    }
+}
+
+static void H3_an_owner_yields_only_to_a_prepare_that_has_met_its_own_vote(void **state)
+{
+    (void)state;
+    struct bench *bench = settled(8, TN_OBSERVE_ONLINE);
+    request_x(bench, ACQUIRE);
+    grant_attempt(bench);
+    request_x(bench, ACQUIRE, .priority = 1);
+    assert_int_equal(hear(bench, 2, PREPARE, ballot(5, 2))->kind, TN_MESSAGE_PROMISE);
+    assert_false(view_x(bench).leaving);
+    end(bench);
+}
+
+static void
+P5_without_announcements_a_release_restarts_an_attempt_that_its_lease_has_refused(void **state)
+{
+    (void)state;
+    struct bench *bench = settled(8, TN_OBSERVE_OWNER);
+    request_x(bench, ACQUIRE, .turn = TN_TURN_WAIT);
+    hear(bench, 3, CLOSED, step_attempt(bench), .lease = ballot(1, 2), .remaining = D_P);
+    hear(bench, 2, RELEASE, ballot(1, 2));
+    assert_attempts(bench, true);
+    end(bench);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -651,6 +724,13 @@ int main(void)
             H3_a_yield_has_succeeded_if_the_member_releases_or_renews_after_three_leases),
         cmocka_unit_test(H8_a_contender_without_turns_lets_a_rival_have_two_round_trips),
         cmocka_unit_test(H7_silent_members_get_one_more_round_trip_after_a_majority_has_answered),
+        cmocka_unit_test(
+            H6_an_acceptor_awaits_the_accept_of_an_heir_for_one_interval_unless_it_withdraws),
+        cmocka_unit_test(
+            L2_a_majority_confirms_an_owner_only_if_its_announcement_may_have_been_missed),
+        cmocka_unit_test(H3_an_owner_yields_only_to_a_prepare_that_has_met_its_own_vote),
+        cmocka_unit_test(
+            P5_without_announcements_a_release_restarts_an_attempt_that_its_lease_has_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

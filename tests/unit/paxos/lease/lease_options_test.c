@@ -161,6 +161,9 @@ static void each_option_is_accepted_up_to_its_limit(void **state)
     complete_and_expect(options, "members_count");
     options.members_count = options.self = 2;
     complete_and_expect(options, "self");
+    options.self = 0;
+    options.members[2] = options.members[0]; /* beyond the count */
+    assert_int_equal(tn_lease_options_complete(&options, NULL, 0), TN_OK);
 }
 
 static void zero_means_the_default_that_the_header_names(void **state)

@@ -75,6 +75,7 @@ static void H14_only_the_owner_of_a_lock_that_has_not_let_go_is_displaced(void *
         (i == 3 ? tn__lease_read_tags : tn__lease_use_tags)(bench->lease);
         acquire(bench, i == 1 ? 0 : TAG, false);
         grant_attempt(bench);
+        assert_int_equal(step_notice(bench, TN_NOTICE_OPENED)->epoch, i % 2 == 0 ? TAG : 1);
         if (i == 2) {
             request_x(bench, RELEASE, .not_before = bench->now + TN_SECOND);
         }
@@ -105,6 +106,83 @@ static void H14_a_waiter_does_not_wait_for_an_owner_that_an_adopter_has_displace
     }
 }
 
+static void H12_an_adopter_takes_over_only_up_to_a_fenced_ballot_below_its_own(void **state)
+{
+    (void)state;
+    const struct {
+        uint64_t attempt;
+        uint8_t flags;
+        bool inherits;
+    } rows[] = {{5, TN_MESSAGE_FENCED, true}, {5, 0, false}, {90, TN_MESSAGE_FENCED, false}};
+    for (uint32_t i = 0; i < 3; i++) {
+        struct bench *bench = using_tags();
+        hear(bench, 2, PREPARE, ballot(5, 2));
+        acquire(bench, TAG, true);
+        struct tn_ballot attempt = step_attempt(bench);
+        hear(bench, 3, CLOSED, attempt, .lease = ballot(4, 3), .remaining = D_P);
+        hear(bench, 2, PROMISE, attempt, .lease = ballot(rows[i].attempt, 2),
+             .flags = rows[i].flags, .token = TAG);
+        assert_attempts(bench, rows[i].inherits); /* member 3 is asked again */
+        end(bench);
+    }
+}
+
+static void H13_an_adopter_reserves_the_longest_time_that_was_reported(void **state)
+{
+    (void)state;
+    struct bench *bench = using_tags();
+    acquire(bench, TAG, true);
+    struct tn_ballot attempt = step_attempt(bench);
+    hear(bench, 2, PROMISE, attempt, .lease = ballot(0, 2), .token = TAG, .remaining = 3 * D_P);
+    hear(bench, 3, PROMISE, attempt, .lease = ballot(0, 2), .token = TAG, .remaining = D_P);
+    assert_int_equal(step_sent(bench, TN_MESSAGE_ACCEPT)->flags, TN__MESSAGE_ADOPTS);
+    bench->now += MS;
+    hear(bench, 2, ACCEPTED, attempt);
+    hear(bench, 3, ACCEPTED, attempt);
+    const struct tn_notice *opened = step_notice(bench, TN_NOTICE_OPENED);
+    assert_true(tn__notice_is_adopted(opened));
+    assert_int_equal(tn__notice_tag(opened), TAG);
+    assert_int_equal(opened->remaining, 3 * D_P - MS);
+    end(bench);
+}
+
+static void
+H12_an_acceptor_shows_a_tag_only_to_an_adopter_and_only_while_the_lease_lasts(void **state)
+{
+    (void)state;
+    for (uint8_t fenced = 0; fenced <= 1; fenced++) {
+        struct bench *bench = using_tags();
+        uint8_t flags = fenced ? TN_MESSAGE_FENCED : 0;
+        hear(bench, 2, ACCEPT, ballot(5, 2), .token = TAG, .flags = flags);
+        hear(bench, 3, ACCEPT, ballot(4, 3), .token = TAG + 1, .flags = flags ^ TN_MESSAGE_FENCED);
+        assert_int_equal(hear(bench, 2, PREPARE, ballot(6, 2))->token, 0);
+        const struct tn_message *promise =
+            hear(bench, 3, PREPARE, ballot(7, 3), .token = TAG, .flags = TN__MESSAGE_ADOPTS);
+        assert_int_equal(promise->token, TAG);
+        assert_int_equal(promise->flags, flags);
+        bench->now += 2 * D_P;
+        promise = hear(bench, 3, PREPARE, ballot(8, 3), .token = TAG, .flags = TN__MESSAGE_ADOPTS);
+        assert_int_equal(promise->token, 0);
+        assert_int_equal(promise->flags, TN_MESSAGE_FENCED);
+        end(bench);
+    }
+}
+
+static void H12_an_adopter_is_the_heir_of_the_highest_ballot_with_its_tag(void **state)
+{
+    (void)state;
+    struct bench *bench = using_tags();
+    hear(bench, 2, PREPARE, ballot(5, 2));
+    acquire(bench, TAG, true);
+    struct tn_ballot attempt = step_attempt(bench);
+    hear(bench, 2, PROMISE, attempt, .lease = ballot(5, 2), .flags = TN_MESSAGE_FENCED,
+         .token = TAG);
+    hear(bench, 3, PROMISE, attempt, .lease = ballot(4, 2), .flags = TN_MESSAGE_FENCED,
+         .token = TAG);
+    assert_true(tn_ballot_equal(step_sent(bench, TN_MESSAGE_ACCEPT)->lease, ballot(5, 2)));
+    end(bench);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -112,6 +190,11 @@ int main(void)
         cmocka_unit_test(H12_a_repeated_request_leaves_an_adoption_alone_and_another_tag_ends_it),
         cmocka_unit_test(H14_only_the_owner_of_a_lock_that_has_not_let_go_is_displaced),
         cmocka_unit_test(H14_a_waiter_does_not_wait_for_an_owner_that_an_adopter_has_displaced),
+        cmocka_unit_test(H12_an_adopter_takes_over_only_up_to_a_fenced_ballot_below_its_own),
+        cmocka_unit_test(H13_an_adopter_reserves_the_longest_time_that_was_reported),
+        cmocka_unit_test(
+            H12_an_acceptor_shows_a_tag_only_to_an_adopter_and_only_while_the_lease_lasts),
+        cmocka_unit_test(H12_an_adopter_is_the_heir_of_the_highest_ballot_with_its_tag),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -18,7 +18,7 @@
 static struct log_cluster *apart(uint32_t count, struct log_tap *tap)
 {
     struct log_cluster *cluster = cluster_led(count, NULL);
-    *tap = (struct log_tap){.from = 1, .to = ~0U, .loses = {~0U, ~0U, ~0U, ~0U}};
+    *tap = (struct log_tap){.from = 1, .to = ~0U, .loses = {~0U, ~0U, ~0U, ~0U, ~0U}};
     tap_begin(cluster, tap);
     return cluster;
 }
@@ -204,7 +204,10 @@ static void Reads_3_a_reader_repeats_its_request_and_polls_one_member_at_a_time(
     cluster_pass(cluster, 900 * MS);
     assert_sent_at(tap, TN_LOG_RESOLVE, 0, 200, 400, 600, 800);
     assert_sent_at(tap, TN_LOG_FETCH, 200);
-    assert_sent_at(tap, TN_LOG_READ, 0, 0); /* one round, to both members */
+    assert_sent_at(tap, TN_LOG_READ, 0, 0);                /* one round, to both members */
+    cluster_event(cluster, 1, TN_LOG_EVENT_STORE_FULL, 1); /* it could store no answer */
+    cluster_pass(cluster, 5 * TN_SECOND);
+    assert_sent_at(tap, TN_LOG_FETCH, 200);
     cluster_free(cluster);
 }
 
@@ -269,6 +272,122 @@ static void W3_a_damaged_member_sleeps_until_it_asks_again_how_far_its_loss_may_
     free(log);
 }
 
+static void C1_a_late_accept_is_committed_by_the_newer_heartbeat_that_has_overtaken_it(void **state)
+{
+    (void)state;
+    struct log_tap tap;
+    struct log_cluster *cluster = apart(3, &tap);
+    announce(cluster, 1, 2, 1);
+    send_run(cluster, TN_LOG_ACCEPT, 1, 3);
+    assert_int_equal(cluster->nodes[1].committed, 2);
+    cluster_free(cluster);
+}
+
+static void
+C1_the_commit_index_of_a_former_leader_says_nothing_of_the_slots_of_the_next(void **state)
+{
+    (void)state;
+    struct log_tap tap;
+    struct log_cluster *cluster = apart(3, &tap);
+    announce(cluster, 1, 1, 1);
+    const struct tn_log_entry entry = {
+        1, cluster_ballot(cluster, 2, 2), {.kind = TN_LOG_VALUE_NOOP}};
+    const struct tn_log_message accept = {
+        .kind = TN_LOG_ACCEPT, .ballot = entry.ballot, .entries_count = 1};
+    cluster_forge_entries(cluster, 2, 1, &accept, &entry);
+    struct tn_log_message answer = {
+        .kind = TN_LOG_READ_ANSWER, .ballot = cluster_ballot(cluster, 0, 1), .committed = 1};
+    cluster_forge(cluster, 0, 1, &answer);
+    answer.ballot = entry.ballot;
+    cluster_forge(cluster, 0, 1, &answer); /* the ballot of another member */
+    answer.ballot.token++;
+    answer.ballot.restart_word++;
+    cluster_forge(cluster, 2, 1, &answer); /* and of another process */
+    assert_int_equal(cluster->nodes[1].committed, 0);
+    answer.ballot = entry.ballot;
+    cluster_forge(cluster, 2, 1, &answer);
+    assert_int_equal(cluster->nodes[1].committed, 1);
+    cluster_free(cluster);
+}
+
+static void a_late_heartbeat_of_a_former_leader_does_not_make_it_the_leader(void **state)
+{
+    (void)state;
+    struct log_tap tap;
+    struct log_cluster *cluster = apart(3, &tap);
+    cluster_forge(cluster, 2, 1,
+                  &(struct tn_log_message){.kind = TN_LOG_HEARTBEAT,
+                                           .ballot = cluster_ballot(cluster, 2, 2)});
+    announce(cluster, 1, 0, 1);
+    cluster_forge(cluster, 0, 1,
+                  &(struct tn_log_message){
+                      .kind = TN_LOG_PREPARE, .ballot = cluster_ballot(cluster, 0, 1), .slot = 1});
+    assert_int_equal(log_cluster_status(cluster, 1).leader, 3);
+    cluster_free(cluster);
+}
+
+static void W3_a_member_that_has_all_slots_again_sleeps_until_its_disk_has_them(void **state)
+{
+    (void)state;
+    struct log_tap tap;
+    struct log_cluster *cluster = apart(3, &tap);
+    cluster_crash(cluster, 1);
+    cluster->nodes[1].votes_less = 1;
+    log_cluster_start_unconnected(cluster, 1);
+    for (uint32_t from = 0; from <= 2; from += 2) {
+        cluster_forge(
+            cluster, from, 1,
+            &(struct tn_log_message){.kind = TN_LOG_READ_ANSWER, .id = tap.last[TN_LOG_READ].id});
+    }
+    cluster->slow_disks = true;
+    send_run(cluster, TN_LOG_FETCHED, 1, 15);
+    cluster_writes_done(cluster);
+    send_run(cluster, TN_LOG_FETCHED, 16, 1); /* one window after the highest reported slot */
+    cluster->now += 500 * MS;
+    cluster_fire(cluster, 1);
+    assert_true(tn_log_deadline(LOG(1)) > cluster->now);
+    assert_int_equal(log_cluster_status(cluster, 1).state, TN_LOG_STATE_DAMAGED);
+    cluster_writes_done(cluster);
+    assert_int_equal(log_cluster_status(cluster, 1).state, TN_LOG_STATE_FOLLOWER);
+    cluster_free(cluster);
+}
+
+static void V1_a_second_process_of_a_candidate_is_reported_also_after_a_restart(void **state)
+{
+    (void)state;
+    for (uint64_t starts = 0; starts <= 1; starts++) {
+        struct log_tap tap;
+        struct log_cluster *cluster = apart(3, &tap);
+        cluster_crash(cluster, 1);
+        log_cluster_start_unconnected(cluster, 1);
+        cluster->nodes[0].options.restart_word += (starts << 32) + 1;
+        cluster_forge(cluster, 0, 1,
+                      &(struct tn_log_message){.kind = TN_LOG_PREPARE,
+                                               .ballot = cluster_ballot(cluster, 0, 1),
+                                               .slot = 1});
+        assert_sent_at(tap, TN_LOG_SUGGEST, 0);
+        assert_int_equal(cluster_count(cluster, 1, TN_LOG_NOTICE_INCIDENT), starts == 0);
+        cluster_free(cluster);
+    }
+}
+
+static void C2_an_answer_that_was_not_awaited_does_not_change_whose_turn_it_is(void **state)
+{
+    (void)state;
+    struct log_tap tap;
+    struct log_cluster *cluster = apart(5, &tap);
+    const uint32_t members[] = {3, 2, 4};
+    for (uint32_t i = 0; i < 3; i++) {
+        cluster_forge(cluster, members[i], 1,
+                      &(struct tn_log_message){.kind = TN_LOG_READ_ANSWER, .committed = 20});
+    }
+    assert_int_equal(tap.last[TN_LOG_FETCH].to, 1U << 3);
+    send_run(cluster, TN_LOG_FETCHED, 1, 1);
+    cluster_pass(cluster, TN_SECOND);
+    assert_int_equal(tap.last[TN_LOG_FETCH].to, 1U << 4);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -287,6 +406,14 @@ int main(void)
         cmocka_unit_test(
             W3_a_damaged_member_fetches_at_once_and_answers_heartbeats_as_one_that_does_not_vote),
         cmocka_unit_test(W3_a_damaged_member_sleeps_until_it_asks_again_how_far_its_loss_may_reach),
+        cmocka_unit_test(
+            C1_a_late_accept_is_committed_by_the_newer_heartbeat_that_has_overtaken_it),
+        cmocka_unit_test(
+            C1_the_commit_index_of_a_former_leader_says_nothing_of_the_slots_of_the_next),
+        cmocka_unit_test(a_late_heartbeat_of_a_former_leader_does_not_make_it_the_leader),
+        cmocka_unit_test(W3_a_member_that_has_all_slots_again_sleeps_until_its_disk_has_them),
+        cmocka_unit_test(V1_a_second_process_of_a_candidate_is_reported_also_after_a_restart),
+        cmocka_unit_test(C2_an_answer_that_was_not_awaited_does_not_change_whose_turn_it_is),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

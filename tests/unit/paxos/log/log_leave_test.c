@@ -354,6 +354,97 @@ static void N9_a_late_answer_to_an_earlier_recall_does_not_release_the_next_forw
     cluster_free(cluster);
 }
 
+static void N10_a_late_accept_of_a_leader_that_closes_does_not_delay_the_next_one(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led_freely();
+    cluster_propose(cluster, 0, 1);
+    report_left(cluster, 1, 0, TN__LOG_LEFT_CLOSING);
+    cluster_deliver(cluster, cluster_find(cluster, TN_LOG_ACCEPT, 0, 1));
+    cluster_propose(cluster, 1, 1);
+    assert_true(tn__log_is_proposer(LOG(1)));
+    cluster_free(cluster);
+}
+
+static void N1_a_leader_wakes_at_the_end_of_its_tenure(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    cluster_tenure(cluster, 0, 1, cluster->now + 300 * MS);
+    cluster_pass(cluster, 300 * MS);
+    assert_int_equal(log_cluster_status(cluster, 0).state, TN_LOG_STATE_FOLLOWER);
+    cluster_free(cluster);
+}
+
+static void N1_the_accepts_of_another_leader_do_not_delay_the_owner_of_the_lease(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    const struct tn_log_entry entry = {
+        1, cluster_ballot(cluster, 1, 1), {.kind = TN_LOG_VALUE_NOOP}};
+    const struct tn_log_message accept = {
+        .kind = TN_LOG_ACCEPT, .ballot = entry.ballot, .entries_count = 1};
+    cluster->cut = 1;
+    for (uint32_t i = 0; i < 2; i++) {
+        cluster_forge_entries(cluster, 1, 0, &accept, &entry);
+    }
+    cluster_pass(cluster, 100 * MS);
+    assert_int_equal(cluster_counters(cluster, 0).prepares, 2);
+    cluster_free(cluster);
+}
+
+static void N2_the_step_that_commits_a_configuration_asks_its_new_voters(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster =
+        cluster_led(4, &(struct tn_log_options){.window_slots = 16, .learners = 8});
+    cluster->slow_appliers = true;
+    cluster_propose_configuration(cluster, 0,
+                                  &(struct tn_log_value){.voters = 1 | 8, .version = 2});
+    cluster_deliver(cluster, cluster_find(cluster, TN_LOG_ACCEPT, 0, 1));
+    cluster->slow_disks = true;
+    cluster_deliver(cluster, cluster_find(cluster, TN_LOG_ACCEPTED, 1, 0));
+    assert_true(cluster_find(cluster, TN_LOG_PREPARE, 0, 3) < cluster->mail_count);
+    cluster_free(cluster);
+}
+
+static void N9_a_forward_to_a_replaced_leader_is_recalled_at_once_unless_it_is_lost(void **state)
+{
+    (void)state;
+    for (uint32_t is_lost = 0; is_lost <= 1; is_lost++) {
+        struct log_cluster *cluster = cluster_led(3, NULL);
+        cluster->level = TN_FEATURE_RECALLS;
+        cluster_propose(cluster, 1, 1);
+        cluster_drop_all(cluster);
+        if (is_lost) {
+            cluster->now += TN_SECOND; /* its recall is due */
+            free_place(cluster, 1, 0);
+        } else {
+            cluster_tenure(cluster, 0, 0, 0);
+            cluster_tenure(cluster, 2, 2, FAR);
+            cluster_pass(cluster, 0);
+        }
+        assert_int_equal(cluster->nodes[1].proposals[1].fate,
+                         is_lost ? CLUSTER_LOST : CLUSTER_ASSIGNED);
+        cluster_free(cluster);
+    }
+}
+
+static void N4_a_leader_has_no_work_left_after_it_has_reported_a_lost_forward(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    cluster_crash(cluster, 0);
+    cluster_propose(cluster, 1, 1);
+    cluster_tenure(cluster, 1, 2, FAR);
+    cluster_pass(cluster, 200 * MS - 1);
+    cluster->now++;
+    cluster_fire(cluster, 1);
+    assert_int_equal(cluster->nodes[1].proposals[1].fate, CLUSTER_LOST);
+    assert_true(tn_log_deadline(LOG(1)) > cluster->now);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -374,6 +465,12 @@ int main(void)
         cmocka_unit_test(N4_a_message_of_a_leader_that_has_left_counts_only_if_it_cannot_be_older),
         cmocka_unit_test(a_vote_for_an_earlier_ballot_does_not_end_the_repetitions),
         cmocka_unit_test(N9_a_late_answer_to_an_earlier_recall_does_not_release_the_next_forward),
+        cmocka_unit_test(N10_a_late_accept_of_a_leader_that_closes_does_not_delay_the_next_one),
+        cmocka_unit_test(N1_a_leader_wakes_at_the_end_of_its_tenure),
+        cmocka_unit_test(N1_the_accepts_of_another_leader_do_not_delay_the_owner_of_the_lease),
+        cmocka_unit_test(N2_the_step_that_commits_a_configuration_asks_its_new_voters),
+        cmocka_unit_test(N9_a_forward_to_a_replaced_leader_is_recalled_at_once_unless_it_is_lost),
+        cmocka_unit_test(N4_a_leader_has_no_work_left_after_it_has_reported_a_lost_forward),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

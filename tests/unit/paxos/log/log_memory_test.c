@@ -317,6 +317,21 @@ static void J10_a_configuration_that_begins_costs_a_record_only_in_a_step_withou
     cluster_free(cluster);
 }
 
+static size_t size_with(uint32_t waiting_max)
+{
+    struct tn_log_options options = {
+        .nodes = {1}, .nodes_count = 1, .waiting_max = waiting_max, .restart_word = 1};
+    assert_int_equal(tn_log_options_complete(&options, NULL, 0), TN_OK);
+    return tn_log_size(&options);
+}
+
+static void the_queues_take_the_least_power_of_two_that_holds_their_bound(void **state)
+{
+    (void)state;
+    assert_int_equal(size_with(33), size_with(64));
+    assert_true(size_with(64) < size_with(65));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -335,6 +350,7 @@ int main(void)
         cmocka_unit_test(N3_a_leader_is_at_most_one_ring_ahead_of_its_own_disk),
         cmocka_unit_test(N3_a_silent_follower_gets_its_bytes_and_no_slot_beyond_its_ring),
         cmocka_unit_test(J10_a_configuration_that_begins_costs_a_record_only_in_a_step_without_one),
+        cmocka_unit_test(the_queues_take_the_least_power_of_two_that_holds_their_bound),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -152,6 +152,69 @@ static void X8_a_forwarded_configuration_is_a_change_under_way(void **state)
     cluster_free(cluster);
 }
 
+static void X5_a_member_keeps_up_while_it_lags_by_two_windows_at_most(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = witnessed();
+    struct log_tap tap = {.loses = {~0U, ~0U}};
+    tap_begin(cluster, &tap);
+    for (uint64_t slot = 1; slot <= 33; slot++) {
+        assert_int_equal(tn__log_holders(LOG(0)), 1 | 2);
+        cluster_propose(cluster, 0, 1);
+        const struct tn_log_message vote = {.kind = TN_LOG_ACCEPTED,
+                                            .ballot = cluster_ballot(cluster, 0, 1),
+                                            .slot = slot,
+                                            .slot_end = slot + 1};
+        cluster_forge(cluster, 1, 0, &vote); /* it reports no commit */
+    }
+    assert_int_equal(tn__log_holders(LOG(0)), 1);
+    assert_int_equal(tn__log_resting(LOG(0)), 0);
+    cluster_free(cluster);
+}
+
+static void X9_a_witness_that_keeps_the_whole_log_gets_each_value_and_never_leads(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_new(3, NULL);
+    for (uint32_t i = 0; i < 3; i++) {
+        tn__log_set_roles(LOG(i), &(struct tn__log_roles){1U << WITNESS, 0, true});
+    }
+    cluster_tenure(cluster, WITNESS, 1, FAR);
+    assert_int_equal(cluster_counters(cluster, WITNESS).prepares, 0);
+    cluster_tenure(cluster, 0, 2, FAR);
+    cluster_pass(cluster, 5 * TN_SECOND);
+    cluster_propose(cluster, 0, 1);
+    assert_int_equal(cluster_mails(cluster, TN_LOG_ACCEPT), 2);
+    cluster_free(cluster);
+}
+
+static void X1_a_witness_gets_no_read_lease(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = witnessed();
+    cluster_forge(cluster, WITNESS, 0, &(struct tn_log_message){.kind = TN_LOG_LEASE_ASK, .id = 1});
+    assert_int_equal(cluster_counters(cluster, 0).read_leases, 0);
+    cluster_free(cluster);
+}
+
+static void X3_each_member_stores_the_last_commit_and_then_writes_no_more(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = witnessed();
+    cluster_propose(cluster, 0, 1);
+    cluster_pass(cluster, 5 * TN_SECOND);
+    uint64_t written[3];
+    for (uint32_t i = 0; i < 3; i++) {
+        assert_int_equal(cluster->nodes[i].disk->committed, 1);
+        written[i] = cluster->nodes[i].written;
+    }
+    cluster_pass(cluster, 5 * TN_SECOND);
+    for (uint32_t i = 0; i < 3; i++) {
+        assert_int_equal(cluster->nodes[i].written, written[i]);
+    }
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -161,6 +224,10 @@ int main(void)
         cmocka_unit_test(
             X4_a_witness_votes_while_the_disk_of_the_leader_is_late_and_for_a_second_more),
         cmocka_unit_test(X8_a_forwarded_configuration_is_a_change_under_way),
+        cmocka_unit_test(X5_a_member_keeps_up_while_it_lags_by_two_windows_at_most),
+        cmocka_unit_test(X9_a_witness_that_keeps_the_whole_log_gets_each_value_and_never_leads),
+        cmocka_unit_test(X1_a_witness_gets_no_read_lease),
+        cmocka_unit_test(X3_each_member_stores_the_last_commit_and_then_writes_no_more),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

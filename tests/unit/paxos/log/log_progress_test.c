@@ -236,12 +236,12 @@ static void a_leader_knows_whose_forwards_wait_for_a_slot(void **state)
     cluster_propose(cluster, 2, 1);
     cluster_deliver_all(cluster);
     assert_int_equal(tn__log_guest_members(LOG(0)), 4);
-    cluster_propose(cluster, 1, 1);
+    cluster_propose(cluster, 1, 63); /* the queue is full then */
     cluster_deliver_all(cluster);
     assert_int_equal(tn__log_guest_members(LOG(0)), 2 | 4);
-    assert_int_equal(log_cluster_status(cluster, 0).waiting, 2);
+    assert_int_equal(log_cluster_status(cluster, 0).waiting, 64);
     cluster_propose(cluster, 0, 1);
-    assert_int_equal(log_cluster_status(cluster, 0).waiting, 3);
+    assert_int_equal(log_cluster_status(cluster, 0).waiting, 65);
     cluster_pass(cluster, 0);
     assert_int_equal(tn__log_guest_members(LOG(0)), 0);
     cluster_free(cluster);
@@ -332,6 +332,53 @@ static void W3_an_accepted_loss_is_stored_by_filling_the_log_up_to_its_slot(void
     cluster_free(cluster);
 }
 
+static void the_status_names_the_first_other_member_that_is_farthest_ahead(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    cluster_propose(cluster, 0, 1);
+    cluster_pass(cluster, TN_SECOND);
+    cluster_propose(cluster, 0, 1);
+    assert_int_equal(log_cluster_status(cluster, 0).ahead, 1);
+    assert_int_equal(log_cluster_status(cluster, 0).ahead_member, 2);
+    assert_int_equal(log_cluster_status(cluster, 0).read_lease_ns, FAR - cluster->now);
+    assert_int_equal(log_cluster_status(cluster, 0).age_ns, 0);
+    cluster->now = FAR; /* before its timer fires */
+    assert_int_equal(log_cluster_status(cluster, 0).read_lease_ns, 0);
+    assert_int_equal(log_cluster_status(cluster, 0).age_ns, TN_TIME_NEVER);
+    cluster_free(cluster);
+}
+
+static void S4_a_leader_with_a_forward_in_its_queue_waits_for_votes(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    cluster->slow_disks = true;
+    cluster_propose(cluster, 0, 16);
+    cluster_propose(cluster, 1, 1);
+    cluster_deliver_all(cluster);
+    cluster_event(cluster, 0, TN_LOG_EVENT_STORE_FULL, 1);
+    cluster_pass(cluster, 0);
+    assert_waits(0, TN_WAIT_VOTES, 16);
+    cluster_free(cluster);
+}
+
+static void S4_the_forward_after_a_lost_one_is_the_oldest(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    cluster_propose(cluster, 1, 1);
+    cluster_drop_all(cluster);
+    cluster_pass(cluster, 4 * TN_SECOND - 1);
+    cluster_propose(cluster, 1, 1);
+    cluster->now++;
+    cluster_fire(cluster, 1);
+    assert_waits(1, TN_WAIT_FORWARD, 0);
+    cluster_pass(cluster, 0);
+    assert_waits(1, TN_WAIT_NONE, 1);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -350,6 +397,9 @@ int main(void)
         cmocka_unit_test(the_leader_reports_the_members_that_can_vote),
         cmocka_unit_test(V4_a_member_that_gives_up_its_repair_never_votes_again),
         cmocka_unit_test(W3_an_accepted_loss_is_stored_by_filling_the_log_up_to_its_slot),
+        cmocka_unit_test(the_status_names_the_first_other_member_that_is_farthest_ahead),
+        cmocka_unit_test(S4_a_leader_with_a_forward_in_its_queue_waits_for_votes),
+        cmocka_unit_test(S4_the_forward_after_a_lost_one_is_the_oldest),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "paxos/log/log_forward.h"
-#include "paxos/log/log_progress.h"
+#include "paxos/log/log_leave.h"
 #include "support/log_tap.h"
 
 #define MANY (2U * TN_LOG_EFFECT_MESSAGES_MAX) /* more messages or notices than fit one step */
@@ -359,6 +359,71 @@ static void Reads_3_a_leader_fills_the_slots_that_its_own_read_waits_for(void **
     }
 }
 
+static void one_step_commits_one_run_at_most(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster =
+        cluster_led(3, &(struct tn_log_options){.window_slots = 2 * TN_LOG_RUN_MAX});
+    struct log_tap tap = {.loses[0] = KIND(ACCEPTED)};
+    tap_begin(cluster, &tap);
+    cluster_propose(cluster, 0, TN_LOG_RUN_MAX);
+    cluster_propose(cluster, 0, 1);
+    cluster_deliver_all(cluster);
+    const struct tn_log_message vote = {.kind = TN_LOG_ACCEPTED,
+                                        .ballot = cluster_ballot(cluster, 0, 1),
+                                        .slot = 1,
+                                        .slot_end = TN_LOG_RUN_MAX + 2};
+    cluster->slow_appliers = true;
+    cluster_forge(cluster, 1, 0, &vote);
+    assert_int_equal(cluster->committed, TN_LOG_RUN_MAX);
+    cluster_pass(cluster, 0);
+    assert_int_equal(cluster->committed, TN_LOG_RUN_MAX + 1);
+    cluster_free(cluster);
+}
+
+/* Member 0 does what is left over, and no write ends. */
+static void finish_work(struct log_cluster *cluster)
+{
+    for (uint32_t steps = 0; tn_log_deadline(LOG(0)) <= cluster->now; steps++) {
+        assert_true(steps < 10);
+        cluster_fire(cluster, 0);
+    }
+}
+
+static void commits_go_on_while_the_own_disk_holds_up_the_next_slot(void **state)
+{
+    (void)state;
+    const uint32_t window = 2 * TN_LOG_RUN_MAX;
+    struct log_cluster *cluster = cluster_led(
+        3, &(struct tn_log_options){.window_slots = window, .retain_slots = 2 * window});
+    cluster->slow_disks = cluster->slow_appliers = true;
+    cluster->cut = 1;
+    struct tn_log_message vote = {
+        .kind = TN_LOG_ACCEPTED, .ballot = cluster_ballot(cluster, 0, 1), .slot = 1};
+    for (uint64_t last = window; last <= 2ULL * window; last += window) {
+        cluster_event(cluster, 0, TN_LOG_EVENT_RESOLVE, 3ULL * window);
+        vote.slot_end = last + 1;
+        finish_work(cluster);
+        cluster_forge(cluster, 1, 0, &vote);
+        cluster_forge(cluster, 2, 0, &vote);
+        finish_work(cluster);
+        assert_int_equal(cluster->committed, last);
+    }
+    cluster_free(cluster);
+}
+
+static void S1_the_values_after_the_first_proposal_are_in_its_run(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    tn__log_drain(LOG(0));
+    cluster_propose(cluster, 0, 2);
+    propose_first(cluster);
+    cluster_tenure(cluster, 0, 1, FAR);
+    assert_int_equal(entries_in(cluster, TN_LOG_ACCEPT, 0, 1), 3);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -377,6 +442,9 @@ int main(void)
             N9_a_recall_is_answered_by_its_process_with_the_first_waiting_value_of_its_sender),
         cmocka_unit_test(N4_the_log_is_filled_up_to_the_slot_of_a_proposal_but_by_one_ring_at_most),
         cmocka_unit_test(Reads_3_a_leader_fills_the_slots_that_its_own_read_waits_for),
+        cmocka_unit_test(one_step_commits_one_run_at_most),
+        cmocka_unit_test(commits_go_on_while_the_own_disk_holds_up_the_next_slot),
+        cmocka_unit_test(S1_the_values_after_the_first_proposal_are_in_its_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
