@@ -24,6 +24,9 @@
 static inline char *expand(const char *text)
 {
     char *expanded = malloc(2 * strlen(text) + 1);
+    if (expanded == NULL) {
+        abort();
+    }
     char *at = expanded;
     for (; *text != '\0'; text++) {
         uint8_t bytes[256];

@@ -470,6 +470,17 @@ static void a_full_store_is_explained_by_the_members_condition(void **state)
     }
 }
 
+static void a_round_that_is_cancelled_while_it_connects_asks_no_further_endpoint(void **state)
+{
+    (void)state;
+    int wake = eventfd(1, 0);
+    open_caller("zb");
+    tn__caller_set_wakes(&caller, wake, -1);
+    assert_false(READ());
+    assert_string_equal(open_connections(), "z");
+    close(wake);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -494,6 +505,7 @@ int main(void)
         WITH_CALLER(the_cause_of_a_failure_is_taken_from_status_and_health),
         WITH_CALLER(a_denial_is_explained_only_for_a_certificate),
         WITH_CALLER(a_full_store_is_explained_by_the_members_condition),
+        WITH_CALLER(a_round_that_is_cancelled_while_it_connects_asks_no_further_endpoint),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

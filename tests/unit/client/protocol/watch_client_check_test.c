@@ -102,6 +102,7 @@ static void only_progress_past_the_read_ends_a_doubt(void **state)
     STEP(COUNT, 4000, OK, .revision = 12, .member = 1, .keys = 0);
     STEP(LISTEN, 7000, COMPACTED);
     STEP(LISTEN, 7000, PROGRESS, .revision = INT64_MAX);
+    STEP(LISTEN, 7000, CREATED, .revision = 20); /* W1: only progress passes a revision */
     assert_int_equal(watch.next, 10);
 }
 

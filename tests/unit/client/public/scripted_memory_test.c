@@ -125,7 +125,7 @@ static int try_durable_lock(void)
 static int try_plain_lock(void)
 {
     struct tn_lock *lock;
-    return tn_client_lock(client, "n", NULL, 0, &lock, WHY);
+    return tn_client_lock(client, "name", NULL, 0, &lock, WHY);
 }
 
 static void a_lock_that_has_a_holder_is_never_granted(void **state)

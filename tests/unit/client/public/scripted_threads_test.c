@@ -1,5 +1,6 @@
 /* Locks and watches of tenure/client.h, which have threads of their own. */
 #define _GNU_SOURCE
+#include <glob.h>
 #include <sys/timerfd.h>
 #include <sys/wait.h>
 
@@ -429,6 +430,44 @@ static void a_lock_has_its_deadline_before_its_thread_runs(void **state)
     }
 }
 
+static bool has_thread(const char *name)
+{
+    glob_t found;
+    bool has_it = false;
+    assert_int_equal(glob("/proc/self/task/*/comm", 0, NULL, &found), 0);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        char text[32] = "";
+        int file = open(found.gl_pathv[i], O_RDONLY); /* the thread may have ended */
+        has_it |= read(file, text, sizeof(text) - 1) > 0 && strcmp(text, name) == 0;
+        close(file);
+    }
+    globfree(&found);
+    return has_it;
+}
+
+static void the_threads_have_names(void **state)
+{
+    (void)state;
+    serve_plain_lock();
+    take(NULL);
+    SERVE(RANGE "*", "HANG");
+    OK(tn_client_watch(client, "k", false, 0, &watch, WHY));
+    await_request();
+    assert_true(has_thread("tn-lock\n") && has_thread("tn-watch\n"));
+    tn_watch_close(watch);
+    release();
+}
+
+static void the_connection_of_a_call_serves_the_next_lock(void **state)
+{
+    (void)state;
+    struct tn_pair *pair;
+    SERVE("a#1 POST /v3/kv/range *", "200 {}");
+    FAILS(tn_client_get(client, "k", 0, &pair, WHY), NOT_FOUND, "*");
+    SERVE("a#1 POST /v1/acquire *", OWN_ERROR(403, "forbidden"));
+    FAILS(try_lock(0), DENIED, "*");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -448,6 +487,8 @@ int main(void)
         WITH_CLIENT(a_watch_without_descriptors_is_not_made),
         WITH_CLIENT(a_child_process_can_neither_use_nor_end_what_its_parent_has),
         WITH_CLIENT(a_lock_has_its_deadline_before_its_thread_runs),
+        WITH_CLIENT(the_threads_have_names),
+        WITH_CLIENT(the_connection_of_a_call_serves_the_next_lock),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
