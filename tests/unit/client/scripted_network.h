@@ -150,6 +150,11 @@ int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints
     if (!is_literal && (hints->ai_flags & AI_NUMERICHOST) != 0) {
         return EAI_NONAME;
     }
+    sigset_t blocked;
+    pthread_sigmask(SIG_BLOCK, NULL, &blocked);
+    if (!is_literal && sigismember(&blocked, SIGUSR1) != 1) {
+        abort(); /* the thread of a lookup must leave all signals to the program */
+    }
     network.lookups_count += !is_literal;
     const char *hosts = is_literal ? host : network.addresses;
     if (hosts == NULL) {

@@ -452,6 +452,19 @@ static void an_expired_certificate_of_the_client_is_no_reason_for_other_faults(v
     expect_failure("the certificate of " LOCALHOST " is not accepted*");
 }
 
+static void a_write_to_a_closed_secure_connection_fails_at_once(void **state)
+{
+    (void)state;
+    show_certificate("node");
+    CLIENT(LOCALHOST, .ca_file = "ca.pem");
+    assert_int_equal(tn__http_connect(&http, IN(1000)), TN_OK);
+    close_peer(&network.peers[0]);
+    size_t count;
+    assert_int_equal(tn__http_transmit(&http, "x", 1, &count), TN_TLS_FAILED);
+    assert_matches(http.why, "writing fails to " LOCALHOST ": Broken pipe");
+    tn__http_disconnect(&http);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -472,6 +485,7 @@ int main(void)
         WITH_TLS(the_names_of_the_key_files_show_which_key_signs),
         WITH_TLS(a_secure_connection_that_ends_is_not_called_the_wrong_port),
         WITH_TLS(an_expired_certificate_of_the_client_is_no_reason_for_other_faults),
+        WITH_TLS(a_write_to_a_closed_secure_connection_fails_at_once),
     };
     return cmocka_run_group_tests(tests, make_files, remove_files);
 }

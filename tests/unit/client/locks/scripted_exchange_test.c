@@ -126,6 +126,7 @@ static void a_refused_acquire_is_final_only_if_each_repetition_would_meet_it(voi
 {
     (void)state;
     ASK(ACQUIRE, "POST *", OWN_ERROR(409, "held"), HELD);
+    assert_null(EVENT.error);
     ASK(OPEN_SESSION, "POST *", OWN_ERROR(504, "timeout"), WAIT_OVER);
     ASK(OPEN_SESSION, "POST *", OWN_ERROR(503, "no_quorum"), UNAVAILABLE);
     assert_matches(EVENT.text, "'n' can't be locked through a:1: it is no_quorum");

@@ -210,6 +210,13 @@ static void a_new_session_of_a_holder_takes_no_idle_connection(void **state)
     PUSH(0, "CLOSE");
     SERVE("+800 a#4 POST /v1/acquire *'adopt':'h'}", GRANTED(ADOPTABLE));
     keep();
+
+    add_idle_connection(); /* the member now answers, but has little time to give */
+    add_idle_connection();
+    PUSH(0, "END");
+    SERVE("a POST /v1/renew *", "200 {'valid_ms':3000" ADOPTABLE "}");
+    SERVE("a#7 POST /v1/acquire *'adopt':'h'}", GRANTED(ADOPTABLE));
+    keep();
 }
 
 static void only_a_fault_of_an_endpoint_ends_its_idle_connections(void **state)

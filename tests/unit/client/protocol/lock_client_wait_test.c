@@ -503,6 +503,19 @@ static void a_witness_that_reports_its_health_stays_a_witness(void **state)
     assert_int_equal(endpoints.witnesses, 1);
 }
 
+static void a_detached_try_has_no_session_to_wait_for(void **state)
+{
+    (void)state;
+    START(1, TN_LOCK_ONCE, .is_detached = true);
+    const struct tn__lock_client_options options = client.options;
+    now = TN_SECOND; /* the machine has just started */
+    tn__lock_client_init(&client, &options);
+    tn__lock_client_start(&client, TN_LOCK_ONCE, now);
+    ANSWER(ACQUIRE, 0, TIMEOUT);
+    ANSWER(CAN_GRANT, 0, OK);
+    EXPECT("IDLE drops=0");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -534,6 +547,7 @@ int main(void)
         cmocka_unit_test(the_claim_of_a_waiter_releases_its_wait_at_its_member),
         cmocka_unit_test(a_fault_of_another_endpoint_does_not_move_the_choice),
         cmocka_unit_test(a_witness_that_reports_its_health_stays_a_witness),
+        cmocka_unit_test(a_detached_try_has_no_session_to_wait_for),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -173,6 +173,12 @@ static void attempts_to_connect_end_at_their_limit_or_at_a_denial(void **state)
     STEP(CONNECT, 4200, FAILED); /* the second stream in a row */
     assert_int_equal(action.warning, TN_WATCH_WARN_FAILED);
     STEP(GIVE_UP, 0, DENIED);
+
+    watch = (struct tn__watch_client){8000 * MS, 4000 * MS, .next = 6};
+    STEP(CONNECT, 4000, RESUME);
+    STEP(LISTEN, 4000, OK);
+    STEP(CONNECT, 4000, SILENCE); /* even the first stream must send "created" */
+    assert_int_equal(action.warning, TN_WATCH_WARN_SILENT);
 }
 
 int main(void)

@@ -46,10 +46,22 @@ static int open_other(void)
     return result;
 }
 
+static int open_endpoint(void)
+{
+    static struct tn__http http;
+    int result = tn__http_open(&http, "a:1", NULL);
+    snprintf(WHY, "%s", http.why);
+    if (result == TN_OK) {
+        tn__http_close(&http);
+    }
+    return result;
+}
+
 static void a_client_is_opened_whole_or_not_at_all(void **state)
 {
     (void)state;
     assert_true(fail_each_allocation(open_other, TN_OK) > 0);
+    assert_true(fail_each_allocation(open_endpoint, TN_OK) > 0);
 }
 
 static int get(void)

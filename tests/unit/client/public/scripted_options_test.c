@@ -129,6 +129,16 @@ static void a_password_comes_from_the_user_or_else_from_its_file(void **state)
     assert_matches(options.login, "{'name':'ann','password':'first'}");
     REFUSES("user: the name and the password must be UTF-8", "user=ann", option);
     assert_int_equal(close(ends[0]) + close(ends[1]), 0);
+    int input =
+        dup(STDIN_FILENO); /* a daemon may have closed it, so that the file gets its number */
+    close(STDIN_FILENO);
+    forget_options();
+    struct tn__text text;
+    tn__text_init(&text, WHY);
+    FAILS(tn__client_options_read(&options, LIST("user=ann", "password-file=/dev/null"), &text),
+          INVALID, "*has no password*");
+    assert_int_equal(fcntl(STDIN_FILENO, F_GETFD), -1);
+    assert_int_equal(dup2(input, STDIN_FILENO) + close(input), 0);
     forget_options();
 }
 
