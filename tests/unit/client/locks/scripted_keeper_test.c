@@ -556,6 +556,28 @@ static void only_requests_on_which_a_lock_or_a_place_depends_are_urgent(void **s
     assert_true(!caller.nodes[0].is_urgent && caller.nodes[0].wake == -1);
 }
 
+static void a_loss_during_a_pause_of_the_check_is_read_after_it(void **state)
+{
+    (void)state;
+    KEEPER("a", PLAIN);
+    SERVE("a POST /v1/acquire *", GRANTED("") "{'event':'lost','reason':'forced'}\n");
+    SERVE("a GET /v1/durable?name=n", NO_LEADER);
+    SERVE("+50 a GET /v1/durable?stalled=1*", "200 {'in_use':false}");
+    SERVE("a POST /v1/acquire *", OWN_ERROR(403, "forbidden"));
+    FAILS(TN_TIME_NEVER, "forbidden", "*");
+}
+
+static void the_claim_of_a_killed_waiter_is_released_without_a_former_session(void **state)
+{
+    (void)state;
+    KEEPER("a", PLAIN);
+    tn__lock_client_inherit(&keeper.client,
+                            &(struct tn__lock_claim){.lacks_wait_id = true, .request_id = {1, 2}});
+    SERVE("a POST /v1/acquire *'request_id':'00000000000000010000000000000002'}", GRANTED(""));
+    SERVE("a POST /v1/release {'holding':'h'}", "200 {}");
+    tn__keeper_release(&keeper);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -579,6 +601,8 @@ int main(void)
         WITH_KEEPER(a_ttl_above_the_lease_time_gets_one_warning),
         WITH_KEEPER(a_loss_is_explained_with_what_would_have_prevented_it),
         WITH_KEEPER(only_requests_on_which_a_lock_or_a_place_depends_are_urgent),
+        WITH_KEEPER(a_loss_during_a_pause_of_the_check_is_read_after_it),
+        WITH_KEEPER(the_claim_of_a_killed_waiter_is_released_without_a_former_session),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
