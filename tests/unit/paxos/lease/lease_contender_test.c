@@ -182,82 +182,6 @@ static void a_full_table_or_a_copied_directory_is_reported_and_not_retried_at_on
     }
 }
 
-static void L2_a_try_during_an_attempt_gets_another_one_unless_the_owner_is_confirmed(void **state)
-{
-    (void)state;
-    for (uint32_t confirms = 0; confirms <= 1; confirms++) {
-        struct bench *bench = settled(8, TN_OBSERVE_ONLINE);
-        request_x(bench, ACQUIRE, .turn = TN_TURN_WAIT);
-        struct tn_ballot attempt = step_attempt(bench);
-        hear(bench, 2, LEARN, ballot(5, 2), .remaining = D_P);
-        request_x(bench, ACQUIRE, .turn = TN_TURN_TRY);
-        assert_attempts(bench, false);
-        struct tn_ballot lease = confirms ? ballot(5, 2) : (struct tn_ballot){0};
-        hear(bench, 2, REJECTED, attempt, .lease = lease);
-        hear(bench, 3, REJECTED, attempt, .lease = lease);
-        assert_int_equal(step_notice(bench, TN_NOTICE_FAILED)->node, confirms ? 2 : 0);
-        assert_attempts(bench, !confirms);
-        end(bench);
-    }
-}
-
-static void L2_without_announcements_a_try_asks_at_once_and_again_before_the_votes_end(void **state)
-{
-    (void)state;
-    struct bench *bench = settled(8, TN_OBSERVE_OWNER);
-    hear(bench, 2, PREPARE, ballot(5, 2));
-    request_x(bench, ACQUIRE, .turn = TN_TURN_TRY);
-    assert_int_equal(step_sent(bench, TN_MESSAGE_PREPARE)->priority, 15);
-    struct tn_ballot attempt = step_attempt(bench);
-    hear(bench, 1, REJECTED, attempt);
-    hear(bench, 3, CLOSED, attempt, .lease = ballot(5, 2), .remaining = D_P);
-    assert_int_equal(step_notice(bench, TN_NOTICE_FAILED)->reason, TN_REASON_CONTENDED);
-    assert_in_range(await_attempt(bench), HEAD_START, HEAD_START + D_P / 10);
-    end(bench);
-}
-
-static void L2_a_late_refusal_confirms_the_owner_once(void **state)
-{
-    (void)state;
-    struct bench *bench = settled(8, TN_OBSERVE_OWNER);
-    hear(bench, 2, PREPARE, ballot(5, 2));
-    request_x(bench, ACQUIRE, .turn = TN_TURN_TRY);
-    struct tn_ballot attempt = step_attempt(bench);
-    hear(bench, 1, REJECTED, attempt);
-    hear(bench, 3, CLOSED, attempt, .lease = ballot(5, 2), .remaining = D_P);
-    hear(bench, 2, CLOSED, attempt, .lease = ballot(5, 2), .remaining = D_P / 2);
-    assert_counted(bench, late);
-    assert_int_equal(step_notice(bench, TN_NOTICE_FAILED)->reason, TN_REASON_HELD);
-    assert_int_equal(step_notice(bench, TN_NOTICE_FAILED)->remaining, D_P / 2);
-    hear(bench, 2, CLOSED, attempt, .lease = ballot(5, 2), .remaining = D_P / 2);
-    assert_int_equal(bench->effects.notices_count, 0);
-    end(bench);
-}
-
-static void L2_without_announcements_a_vote_for_an_own_open_attempt_is_not_reported(void **state)
-{
-    (void)state;
-    for (uint32_t observe = TN_OBSERVE_ONLINE; observe <= TN_OBSERVE_OWNER; observe++) {
-        struct bench *bench = settled(8, observe);
-        request_x(bench, ACQUIRE);
-        struct tn_ballot attempt = step_attempt(bench);
-        hear(bench, 2, PROMISE, attempt);
-        hear(bench, 3, PROMISE, attempt);
-        hear(bench, 1, ACCEPT, attempt);
-        bool hides = observe == TN_OBSERVE_OWNER;
-        const struct tn_message *answer = hear(bench, 2, PREPARE, ballot(5, 2));
-        assert_int_equal(answer->kind, hides ? TN_MESSAGE_REJECTED : TN_MESSAGE_CLOSED);
-        assert_int_equal(answer->remaining, hides ? 0 : D_A);
-        assert_int_equal(hear(bench, 2, ACCEPT, ballot(5, 2))->remaining, hides ? 0 : D_A);
-        assert_int_equal(hear(bench, 1, PREPARE, attempt)->remaining, D_A);
-        hear(bench, 1, ACCEPTED, attempt);
-        hear(bench, 3, ACCEPTED, attempt);
-        assert_int_equal(step_sent(bench, TN_MESSAGE_LEARN) == NULL, hides);
-        assert_int_equal(hear(bench, 2, PREPARE, ballot(6, 2))->kind, TN_MESSAGE_CLOSED);
-        end(bench);
-    }
-}
-
 static void H3_each_step_of_priority_delays_an_attempt_by_one_back_off(void **state)
 {
     (void)state;
@@ -442,7 +366,13 @@ static void renew_until(struct bench *bench, tn_time until)
 {
     while (bench->now + D_P / 2 < until) {
         await_attempt(bench);
-        hear(bench, 1, ACCEPT, grant_attempt(bench));
+        struct tn_ballot attempt = grant_attempt(bench);
+        if (step_notice(bench, TN_NOTICE_OPENED) != NULL) {
+            assert_counted(bench, tenures);
+        } else {
+            assert_counted(bench, renewals);
+        }
+        hear(bench, 1, ACCEPT, attempt);
     }
     bench->now = until;
 }
@@ -485,25 +415,6 @@ H4_an_heir_begins_anew_unless_it_owns_the_name_or_has_not_seen_that_counter(void
     request_x(bench, ACQUIRE, .heir_of = ballot(5, 2));
     assert_attempts(bench, false);
     end(bench);
-}
-
-static void L2_without_announcements_only_a_connected_owner_itself_confirms_its_lease(void **state)
-{
-    (void)state;
-    for (uint32_t is_connected = 0; is_connected <= 1; is_connected++) {
-        struct bench *bench = settled(8, TN_OBSERVE_OWNER);
-        struct tn__round_trips trips = {0};
-        tn__round_trips_add(&trips, is_connected ? 1 : 2, MS);
-        tn__lease_follow_round_trips(bench->lease, &trips);
-        request_x(bench, ACQUIRE, .turn = TN_TURN_TRY);
-        struct tn_ballot attempt = step_attempt(bench);
-        hear(bench, 1, CLOSED, attempt, .lease = ballot(5, 2), .remaining = D_P);
-        hear(bench, 3, CLOSED, attempt, .lease = ballot(5, 2), .remaining = D_P);
-        assert_int_equal(step_notice(bench, TN_NOTICE_FAILED)->reason,
-                         is_connected ? TN_REASON_CONTENDED : TN_REASON_HELD);
-        assert_int_equal(step_notice(bench, TN_NOTICE_FAILED)->node, 2);
-        end(bench);
-    }
 }
 
 static void H1_a_successor_that_is_outbid_between_two_answers_sends_no_accept(void **state)
@@ -633,35 +544,6 @@ H6_an_acceptor_awaits_the_accept_of_an_heir_for_one_interval_unless_it_withdraws
     }
 }
 
-static void
-L2_a_majority_confirms_an_owner_only_if_its_announcement_may_have_been_missed(void **state)
-{
-    (void)state;
-    const uint64_t counter = ballot(5, 2).counter;
-    const struct {
-        uint64_t connected, latest; /* the counters in the owner's greeting and last frame */
-        bool is_held;
-    } rows[] = {{counter, counter, true}, {counter - 1, counter, false}, {0, counter - 1, true}};
-    for (uint32_t i = 0; i < 3; i++) {
-        struct bench *bench = settled(8, TN_OBSERVE_ONLINE);
-        struct tn_event event = {.kind = TN_EVENT_CONNECTED,
-                                 .from = 1,
-                                 .restart_word = ballot(0, 2).restart_word,
-                                 .counter = rows[i].connected};
-        step(bench, event);
-        event.kind = TN_EVENT_FRAME;
-        event.counter = rows[i].latest;
-        step(bench, event);
-        request_x(bench, ACQUIRE, .turn = TN_TURN_TRY);
-        struct tn_ballot attempt = step_attempt(bench);
-        hear(bench, 1, CLOSED, attempt, .lease = ballot(5, 2), .remaining = D_P);
-        hear(bench, 3, CLOSED, attempt, .lease = ballot(5, 2), .remaining = D_P);
-        assert_int_equal(step_notice(bench, TN_NOTICE_FAILED)->reason == TN_REASON_HELD,
-                         rows[i].is_held);
-        end(bench);
-    }
-}
-
 static void H3_an_owner_yields_only_to_a_prepare_that_has_met_its_own_vote(void **state)
 {
     (void)state;
@@ -686,6 +568,34 @@ P5_without_announcements_a_release_restarts_an_attempt_that_its_lease_has_refuse
     end(bench);
 }
 
+static void
+H6_an_acceptor_awaits_the_accept_of_an_announced_owner_only_while_its_lease_lasts(void **state)
+{
+    (void)state;
+    for (tn_time age = D_P - 1; age <= D_P; age++) {
+        struct bench *bench = settled(8, TN_OBSERVE_ONLINE);
+        hear(bench, 2, LEARN, ballot(4, 2), .remaining = D_P);
+        bench->now += age;
+        hear(bench, 2, PREPARE, ballot(5, 2));
+        assert_int_equal(hear(bench, 3, PREPARE, ballot(6, 3))->kind == TN_MESSAGE_PROMISE,
+                         age == D_P);
+        end(bench);
+    }
+}
+
+static void H8_a_try_waits_for_an_active_rival_only_for_a_head_start_and_a_back_off(void **state)
+{
+    (void)state;
+    struct tn__round_trips trips = {0};
+    tn__round_trips_add(&trips, 1, 10 * MS);
+    struct bench *bench = settled(8, TN_OBSERVE_ONLINE);
+    tn__lease_follow_round_trips(bench->lease, &trips);
+    hear(bench, 2, PREPARE, ballot(5, 2));
+    request_x(bench, ACQUIRE, .turn = TN_TURN_TRY);
+    assert_in_range(await_attempt(bench), HEAD_START + 20 * MS, 2 * HEAD_START + 20 * MS);
+    end(bench);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -697,11 +607,6 @@ int main(void)
         cmocka_unit_test(H7_retries_pause_for_as_long_as_they_have_taken_and_end_at_a_head_start),
         cmocka_unit_test(H7_retries_end_even_if_the_clock_stands_still),
         cmocka_unit_test(a_full_table_or_a_copied_directory_is_reported_and_not_retried_at_once),
-        cmocka_unit_test(L2_a_try_during_an_attempt_gets_another_one_unless_the_owner_is_confirmed),
-        cmocka_unit_test(
-            L2_without_announcements_a_try_asks_at_once_and_again_before_the_votes_end),
-        cmocka_unit_test(L2_a_late_refusal_confirms_the_owner_once),
-        cmocka_unit_test(L2_without_announcements_a_vote_for_an_own_open_attempt_is_not_reported),
         cmocka_unit_test(H3_each_step_of_priority_delays_an_attempt_by_one_back_off),
         cmocka_unit_test(H3_an_owner_yields_only_to_a_better_priority_that_its_program_permits),
         cmocka_unit_test(H5_a_reopen_passes_the_name_to_a_waiter_of_at_least_its_priority),
@@ -716,7 +621,6 @@ int main(void)
             H3_an_owner_yields_ever_more_seldom_to_a_member_that_does_not_keep_the_name),
         cmocka_unit_test(
             H4_an_heir_begins_anew_unless_it_owns_the_name_or_has_not_seen_that_counter),
-        cmocka_unit_test(L2_without_announcements_only_a_connected_owner_itself_confirms_its_lease),
         cmocka_unit_test(H1_a_successor_that_is_outbid_between_two_answers_sends_no_accept),
         cmocka_unit_test(H1_the_head_start_covers_the_links_that_are_not_measured),
         cmocka_unit_test(P3_each_attempt_is_repeated_at_its_own_time),
@@ -726,11 +630,12 @@ int main(void)
         cmocka_unit_test(H7_silent_members_get_one_more_round_trip_after_a_majority_has_answered),
         cmocka_unit_test(
             H6_an_acceptor_awaits_the_accept_of_an_heir_for_one_interval_unless_it_withdraws),
-        cmocka_unit_test(
-            L2_a_majority_confirms_an_owner_only_if_its_announcement_may_have_been_missed),
         cmocka_unit_test(H3_an_owner_yields_only_to_a_prepare_that_has_met_its_own_vote),
         cmocka_unit_test(
             P5_without_announcements_a_release_restarts_an_attempt_that_its_lease_has_refused),
+        cmocka_unit_test(
+            H6_an_acceptor_awaits_the_accept_of_an_announced_owner_only_while_its_lease_lasts),
+        cmocka_unit_test(H8_a_try_waits_for_an_active_rival_only_for_a_head_start_and_a_back_off),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

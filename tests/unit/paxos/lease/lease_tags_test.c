@@ -183,6 +183,22 @@ static void H12_an_adopter_is_the_heir_of_the_highest_ballot_with_its_tag(void *
     end(bench);
 }
 
+static void H13_an_adopter_sees_the_vote_for_an_open_attempt_with_its_tag(void **state)
+{
+    (void)state;
+    struct bench *bench = settled(8, TN_OBSERVE_OWNER);
+    tn__lease_use_tags(bench->lease);
+    acquire(bench, TAG, false);
+    struct tn_ballot attempt = step_attempt(bench);
+    hear(bench, 2, PROMISE, attempt);
+    hear(bench, 3, PROMISE, attempt);
+    hear(bench, 1, ACCEPT, attempt, .token = TAG);
+    const struct tn_message *promise =
+        hear(bench, 2, PREPARE, ballot(5, 2), .token = TAG, .flags = TN__MESSAGE_ADOPTS);
+    assert_int_equal(promise->remaining, tn_lease_exclusion_ns(D_P, 500));
+    end(bench);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -195,6 +211,7 @@ int main(void)
         cmocka_unit_test(
             H12_an_acceptor_shows_a_tag_only_to_an_adopter_and_only_while_the_lease_lasts),
         cmocka_unit_test(H12_an_adopter_is_the_heir_of_the_highest_ballot_with_its_tag),
+        cmocka_unit_test(H13_an_adopter_sees_the_vote_for_an_open_attempt_with_its_tag),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

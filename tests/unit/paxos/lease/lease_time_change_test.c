@@ -316,6 +316,23 @@ static void Q6_short_or_rare_pauses_stretch_no_lease(void **state)
     assert_int_equal(stretch.until, 0);
 }
 
+static void the_advised_lease_time_is_ten_round_trips_rounded_up(void **state)
+{
+    (void)state;
+    const tn_time rows[][2] = {{10 * MS, 100 * MS}, {10 * MS + 1, 200 * MS}, {101 * MS, 1500 * MS}};
+    for (uint32_t i = 0; i < 3; i++) {
+        struct bench *bench = usual();
+        struct tn__round_trips trips = {0};
+        struct tn__short_lease found = {0};
+        assert_false(tn__lease_find_too_short(bench->lease, 1, &found));
+        tn__round_trips_add(&trips, 1, rows[i][0]);
+        tn__lease_follow_round_trips(bench->lease, &trips);
+        assert_false(tn__lease_find_too_short(bench->lease, 1, &found));
+        assert_int_equal(found.enough_ns, rows[i][1]);
+        end(bench);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -332,6 +349,7 @@ int main(void)
         cmocka_unit_test(Q7_a_silent_member_gets_one_interval_unless_it_is_not_connected),
         cmocka_unit_test(Q6_a_node_is_late_if_two_round_trips_to_each_majority_were_long),
         cmocka_unit_test(Q6_short_or_rare_pauses_stretch_no_lease),
+        cmocka_unit_test(the_advised_lease_time_is_ten_round_trips_rounded_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -388,6 +388,38 @@ static void C2_an_answer_that_was_not_awaited_does_not_change_whose_turn_it_is(v
     cluster_free(cluster);
 }
 
+static void C2_a_member_that_has_led_awaits_no_earlier_answer(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_new(3, NULL);
+    cluster_event(cluster, 0, TN_LOG_EVENT_CONNECTED, 1);
+    cluster_drop_all(cluster);
+    cluster_tenure(cluster, 0, 1, FAR);
+    cluster_pass(cluster, 0);
+    cluster_tenure(cluster, 0, 0, 0);
+    cluster_event(cluster, 0, TN_LOG_EVENT_CONNECTED, 2);
+    assert_int_equal(cluster_mails(cluster, TN_LOG_FETCH), 1);
+    cluster_free(cluster);
+}
+
+static void W3_two_of_three_other_voters_meet_each_majority_that_a_damaged_one_was_in(void **state)
+{
+    (void)state;
+    struct log_tap tap;
+    struct log_cluster *cluster = apart(4, &tap);
+    cluster_crash(cluster, 1);
+    cluster->nodes[1].votes_less = 1;
+    log_cluster_start_unconnected(cluster, 1);
+    announce(cluster, 1, 0, 1);
+    const struct tn_log_message answer = {.kind = TN_LOG_READ_ANSWER,
+                                          .id = tap.last[TN_LOG_READ].id};
+    for (uint32_t from = 2; from <= 3; from++) {
+        cluster_forge(cluster, from, 1, &answer);
+        assert_int_equal(tap.count[TN_LOG_RESOLVE], from == 3);
+    }
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -414,6 +446,8 @@ int main(void)
         cmocka_unit_test(W3_a_member_that_has_all_slots_again_sleeps_until_its_disk_has_them),
         cmocka_unit_test(V1_a_second_process_of_a_candidate_is_reported_also_after_a_restart),
         cmocka_unit_test(C2_an_answer_that_was_not_awaited_does_not_change_whose_turn_it_is),
+        cmocka_unit_test(C2_a_member_that_has_led_awaits_no_earlier_answer),
+        cmocka_unit_test(W3_two_of_three_other_voters_meet_each_majority_that_a_damaged_one_was_in),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

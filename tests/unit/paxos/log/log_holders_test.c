@@ -480,7 +480,8 @@ static void R7_a_holder_asks_no_majority_of_a_configuration_that_its_read_waits_
 {
     (void)state;
     struct log_cluster *cluster = led(3);
-    hold(cluster, 1);
+    cluster_event(cluster, 1, TN_LOG_EVENT_TIMER, 1); /* a lease, without a round of reads */
+    cluster_deliver_all(cluster);
     cluster_propose_configuration(cluster, 0, &(struct tn_log_value){.voters = 7, .version = 2});
     cluster_deliver(cluster, cluster_find(cluster, TN_LOG_ACCEPT, 0, 1));
     uint64_t read = cluster_read(cluster, 1);

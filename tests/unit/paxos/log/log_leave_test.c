@@ -445,6 +445,22 @@ static void N4_a_leader_has_no_work_left_after_it_has_reported_a_lost_forward(vo
     cluster_free(cluster);
 }
 
+static void
+N4_a_forward_to_a_crashed_leader_waits_for_the_next_one_also_in_a_free_group(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led_freely();
+    cluster_crash(cluster, 0);
+    cluster_propose(cluster, 1, 1);
+    report_crash(cluster, 1, 0);
+    cluster_pass(cluster, TN_SECOND);
+    assert_int_equal(cluster->nodes[1].proposals[1].fate, CLUSTER_ASKED);
+    cluster_propose(cluster, 2, 1);
+    cluster_pass(cluster, 0);
+    assert_int_equal(cluster->nodes[1].proposals[1].fate, CLUSTER_LOST);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -471,6 +487,8 @@ int main(void)
         cmocka_unit_test(N2_the_step_that_commits_a_configuration_asks_its_new_voters),
         cmocka_unit_test(N9_a_forward_to_a_replaced_leader_is_recalled_at_once_unless_it_is_lost),
         cmocka_unit_test(N4_a_leader_has_no_work_left_after_it_has_reported_a_lost_forward),
+        cmocka_unit_test(
+            N4_a_forward_to_a_crashed_leader_waits_for_the_next_one_also_in_a_free_group),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -332,6 +332,25 @@ static void the_queues_take_the_least_power_of_two_that_holds_their_bound(void *
     assert_true(size_with(64) < size_with(65));
 }
 
+static void one_step_drops_one_run_at_most(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, &(struct tn_log_options){0});
+    cluster->cut = 4;
+    for (uint32_t i = 0; i < 2; i++) {
+        cluster_propose(cluster, 0, TN_LOG_RUN_MAX);
+        cluster_pass(cluster, 2 * TN_SECOND);
+    }
+    cluster_forge(
+        cluster, 2, 0,
+        &(struct tn_log_message){.kind = TN_LOG_READ_ANSWER, .committed = 2ULL * TN_LOG_RUN_MAX});
+    commit_singly(cluster, 1);
+    struct tn_log_value value;
+    assert_int_equal(tn_log_value(LOG(0), TN_LOG_RUN_MAX, &value), TN_ERROR_NOT_FOUND);
+    assert_int_equal(tn_log_value(LOG(0), TN_LOG_RUN_MAX + 1, &value), TN_OK);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -351,6 +370,7 @@ int main(void)
         cmocka_unit_test(N3_a_silent_follower_gets_its_bytes_and_no_slot_beyond_its_ring),
         cmocka_unit_test(J10_a_configuration_that_begins_costs_a_record_only_in_a_step_without_one),
         cmocka_unit_test(the_queues_take_the_least_power_of_two_that_holds_their_bound),
+        cmocka_unit_test(one_step_drops_one_run_at_most),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -215,6 +215,33 @@ static void X3_each_member_stores_the_last_commit_and_then_writes_no_more(void *
     cluster_free(cluster);
 }
 
+static void X6_a_member_that_lacks_only_the_last_slot_of_a_former_leader_is_no_copy(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = witnessed();
+    struct log_tap tap = {.loses[1] = KIND(ACCEPT) | KIND(FETCHED)};
+    tap_begin(cluster, &tap);
+    cluster_propose(cluster, 0, 1);
+    cluster_pass(cluster, TN_SECOND);
+    assert_int_equal(cluster->committed, 1);
+    cluster_tenure(cluster, 0, 2, FAR);
+    cluster_pass(cluster, 100 * MS);
+    assert_int_equal(tn__log_holders(LOG(0)), 1);
+    cluster_free(cluster);
+}
+
+static void X3_a_witness_that_never_rests_drops_even_a_single_safe_slot(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_new_with_witnesses(
+        3, &(struct tn_log_options){.window_slots = 16, .learners = 2}, 1U << WITNESS);
+    cluster_tenure(cluster, 0, 1, FAR);
+    cluster_propose(cluster, 0, 1);
+    cluster_pass(cluster, 10 * TN_SECOND);
+    assert_int_equal(log_cluster_status(cluster, WITNESS).retained, 2);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -228,6 +255,8 @@ int main(void)
         cmocka_unit_test(X9_a_witness_that_keeps_the_whole_log_gets_each_value_and_never_leads),
         cmocka_unit_test(X1_a_witness_gets_no_read_lease),
         cmocka_unit_test(X3_each_member_stores_the_last_commit_and_then_writes_no_more),
+        cmocka_unit_test(X6_a_member_that_lacks_only_the_last_slot_of_a_former_leader_is_no_copy),
+        cmocka_unit_test(X3_a_witness_that_never_rests_drops_even_a_single_safe_slot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -127,6 +127,7 @@ static void N4_each_value_that_has_waited_for_phase_1_gets_its_answer(void **sta
         assert_int_equal(log_cluster_status(cluster, 0).waiting, 2 * MANY + 3);
         if (!wins) {
             cluster_tenure(cluster, 0, 0, 0);
+            assert_int_equal(tn_log_deadline(LOG(0)), 0); /* more refusals are due */
         }
         cluster_pass(cluster, 0);
         assert_fates(cluster, 0, wins ? CLUSTER_ASSIGNED : CLUSTER_ASKED);

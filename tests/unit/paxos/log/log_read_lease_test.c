@@ -222,6 +222,20 @@ static void R7_a_leader_that_is_ready_reads_in_its_tenure(void **state)
     assert_int_equal(tn__log_leadership_current(&leader.leadership).until, 0);
 }
 
+/* The second leader would not wait for the rest of the first one's lease. */
+static void R3_a_grant_of_another_ballot_takes_no_time_over_from_the_former_one(void **state)
+{
+    (void)state;
+    struct tn__log_read_lease lease = {0};
+    for (uint64_t id = 1; id <= 2; id++) {
+        const struct tn__log_read_grant grant = {
+            .ballot = {.token = id, .attempt = 1, .node = 1}, .id = id, .duration = 100 / id};
+        tn__log_read_lease_ask(&lease, id, 1);
+        assert_true(tn__log_read_lease_take(&lease, (struct tn_log_ballot){0}, &grant, 1));
+        assert_int_equal(lease.end, 1 + grant.duration);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -233,6 +247,7 @@ int main(void)
         cmocka_unit_test(R5_R6_a_higher_promise_ends_a_lease_and_so_does_the_leader),
         cmocka_unit_test(R7_reads_see_what_was_granted_and_what_was_acknowledged),
         cmocka_unit_test(R7_a_leader_that_is_ready_reads_in_its_tenure),
+        cmocka_unit_test(R3_a_grant_of_another_ballot_takes_no_time_over_from_the_former_one),
     };
     return cmocka_run_group_tests_name("log_read_lease", tests, NULL, NULL);
 }
