@@ -596,6 +596,42 @@ static void H8_a_try_waits_for_an_active_rival_only_for_a_head_start_and_a_back_
     end(bench);
 }
 
+static void H5_a_contender_without_turns_sends_no_hint(void **state)
+{
+    (void)state;
+    struct bench *bench = settled(8, TN_OBSERVE_ONLINE);
+    request_x(bench, ACQUIRE);
+    request_x(bench, RELEASE);
+    assert_int_equal(bench->effects.messages_count, 0);
+    end(bench);
+}
+
+static void P5_the_release_of_another_member_does_not_abort_a_renewal(void **state)
+{
+    (void)state;
+    struct bench *bench = owning(0, TN_TURN_NONE);
+    await_attempt(bench);
+    struct tn_ballot attempt = step_attempt(bench);
+    hear(bench, 3, REJECTED, attempt);
+    hear(bench, 2, RELEASE, ballot(1, 2));
+    hear(bench, 1, PROMISE, attempt);
+    hear(bench, 2, PROMISE, attempt);
+    assert_non_null(step_sent(bench, TN_MESSAGE_ACCEPT));
+    end(bench);
+}
+
+static void H7_without_measured_round_trips_a_silent_member_gets_a_whole_interval(void **state)
+{
+    (void)state;
+    struct bench *bench = settled(8, TN_OBSERVE_ONLINE);
+    request_x(bench, ACQUIRE, .turn = TN_TURN_WAIT);
+    struct tn_ballot attempt = step_attempt(bench);
+    hear(bench, 2, REJECTED, attempt);
+    hear(bench, 1, PROMISE, attempt);
+    assert_int_equal(await_attempt(bench), D_P / 16);
+    end(bench);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -636,6 +672,9 @@ int main(void)
         cmocka_unit_test(
             H6_an_acceptor_awaits_the_accept_of_an_announced_owner_only_while_its_lease_lasts),
         cmocka_unit_test(H8_a_try_waits_for_an_active_rival_only_for_a_head_start_and_a_back_off),
+        cmocka_unit_test(H5_a_contender_without_turns_sends_no_hint),
+        cmocka_unit_test(P5_the_release_of_another_member_does_not_abort_a_renewal),
+        cmocka_unit_test(H7_without_measured_round_trips_a_silent_member_gets_a_whole_interval),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,6 +12,7 @@
 #include "paxos/lease/lease_stretch.h"
 #include "paxos/lease/lease_times.h"
 #include "paxos/lease/lease_view.h"
+#include "paxos/lease/restart_wait.h"
 #include "support/lease_bench.h"
 
 #define EXCLUSION(lease_ns) tn_lease_exclusion_ns(lease_ns, 500)
@@ -333,6 +334,17 @@ static void the_advised_lease_time_is_ten_round_trips_rounded_up(void **state)
     }
 }
 
+static void Q2_the_end_of_an_earlier_write_makes_no_longer_wait_durable(void **state)
+{
+    (void)state;
+    struct tn__restart_wait wait;
+    tn__restart_wait_init(&wait, 0, D_P, 1);
+    assert_int_equal(tn__restart_wait_record(&wait, 1), D_P);
+    assert_false(tn__restart_wait_covers(&wait, 2 * D_P, 1));
+    tn__restart_wait_written(&wait, 1);
+    assert_false(tn__restart_wait_covers(&wait, 2 * D_P, 1));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -350,6 +362,7 @@ int main(void)
         cmocka_unit_test(Q6_a_node_is_late_if_two_round_trips_to_each_majority_were_long),
         cmocka_unit_test(Q6_short_or_rare_pauses_stretch_no_lease),
         cmocka_unit_test(the_advised_lease_time_is_ten_round_trips_rounded_up),
+        cmocka_unit_test(Q2_the_end_of_an_earlier_write_makes_no_longer_wait_durable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -164,6 +164,21 @@ static void C3_only_members_that_agree_at_the_slot_and_never_differ_can_stop_ano
     cluster_free(cluster);
 }
 
+static void C3_no_chain_is_compared_at_a_slot_that_is_only_accepted(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    cluster_propose(cluster, 0, 1);
+    const struct tn_log_message answer = {.kind = TN_LOG_HEARTBEAT_ANSWER,
+                                          .ballot = cluster_ballot(cluster, 0, 1),
+                                          .committed = 1,
+                                          .checksum_slot = 1,
+                                          .checksum = 7};
+    cluster_forge(cluster, 1, 0, &answer);
+    assert_int_equal(cluster_counters(cluster, 0).diverged, 0);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -174,6 +189,7 @@ int main(void)
         cmocka_unit_test(C3_two_of_five_stop),
         cmocka_unit_test(C3_equal_chains_stop_nobody),
         cmocka_unit_test(C3_only_members_that_agree_at_the_slot_and_never_differ_can_stop_another),
+        cmocka_unit_test(C3_no_chain_is_compared_at_a_slot_that_is_only_accepted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -461,6 +461,16 @@ N4_a_forward_to_a_crashed_leader_waits_for_the_next_one_also_in_a_free_group(voi
     cluster_free(cluster);
 }
 
+static void N4_without_recalls_a_forward_is_lost_with_a_new_connection(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_led(3, NULL);
+    cluster_propose(cluster, 1, 1);
+    cluster_event(cluster, 1, TN_LOG_EVENT_CONNECTED, 0);
+    assert_int_equal(cluster->nodes[1].proposals[1].fate, CLUSTER_LOST);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -489,6 +499,7 @@ int main(void)
         cmocka_unit_test(N4_a_leader_has_no_work_left_after_it_has_reported_a_lost_forward),
         cmocka_unit_test(
             N4_a_forward_to_a_crashed_leader_waits_for_the_next_one_also_in_a_free_group),
+        cmocka_unit_test(N4_without_recalls_a_forward_is_lost_with_a_new_connection),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
