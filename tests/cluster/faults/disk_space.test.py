@@ -187,7 +187,7 @@ def the_next_checkpoint_would_not_fit():
         write_alone(4, MIB)
         three.tool("a", "compact")
         return "no checkpoint was made" in three.log("b")
-    must(checkpoint_fails)
+    assert any(checkpoint_fails() for _ in range(50)), three.logs()  # by bytes, and not by time
     free_as_advised("b", "checkpoint_space")
     must(lambda: "fits on the disk again" in three.log("b"))
     three.hosts["b"].path("tenured.log").write_text("")
