@@ -2,6 +2,9 @@
 #ifndef TN_TESTS_SCRIPTED_CALLER_H
 #define TN_TESTS_SCRIPTED_CALLER_H
 
+#ifndef _GNU_SOURCE
+#define _GNU_SOURCE
+#endif
 #include "client/calls/caller.h"
 #include "client/calls/login.h"
 #include "unit/client/scripted_answers.h"

@@ -19,6 +19,9 @@
 #ifndef TN_TESTS_SCRIPTED_NETWORK_H
 #define TN_TESTS_SCRIPTED_NETWORK_H
 
+#ifndef _GNU_SOURCE
+#define _GNU_SOURCE
+#endif
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -117,13 +120,13 @@ int pthread_mutex_unlock(pthread_mutex_t *mutex)
 
 /* ---- The clock and the resolver -------------------------------------------------------------- */
 
-int clock_gettime(clockid_t clock, struct timespec *time)
+int clock_gettime(clockid_t clock_id, struct timespec *tp)
 {
-    if (clock != CLOCK_BOOTTIME) {
-        return (int)syscall(SYS_clock_gettime, clock, time);
+    if (clock_id != CLOCK_BOOTTIME) {
+        return (int)syscall(SYS_clock_gettime, clock_id, tp);
     }
     tn_time now = ++simulated_now;
-    *time = (struct timespec){(time_t)(now / TN_SECOND), (long)(now % TN_SECOND)};
+    *tp = (struct timespec){(time_t)(now / TN_SECOND), (long)(now % TN_SECOND)};
     return 0;
 }
 
@@ -142,12 +145,12 @@ static inline struct sockaddr_un address_of(char host)
     return address;
 }
 
-int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints,
-                struct addrinfo **found)
+int getaddrinfo(const char *name, const char *service, const struct addrinfo *req,
+                struct addrinfo **pai)
 {
-    (void)port;
-    bool is_literal = strlen(host) == 1;
-    if (!is_literal && (hints->ai_flags & AI_NUMERICHOST) != 0) {
+    (void)service;
+    bool is_literal = strlen(name) == 1;
+    if (!is_literal && (req->ai_flags & AI_NUMERICHOST) != 0) {
         return EAI_NONAME;
     }
     sigset_t blocked;
@@ -156,7 +159,7 @@ int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints
         abort(); /* the thread of a lookup must leave all signals to the program */
     }
     network.lookups_count += !is_literal;
-    const char *hosts = is_literal ? host : network.addresses;
+    const char *hosts = is_literal ? name : network.addresses;
     if (hosts == NULL) {
         return network.lookup_error;
     }
@@ -172,13 +175,13 @@ int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints
         list[i].ai_addrlen = sizeof(addresses[i]);
         list[i].ai_next = i + 1 < count ? &list[i + 1] : NULL;
     }
-    *found = list;
+    *pai = list;
     return 0;
 }
 
-void freeaddrinfo(struct addrinfo *list)
+void freeaddrinfo(struct addrinfo *ai)
 {
-    free(list);
+    free(ai);
 }
 
 /* ---- The servers, under the mutex ------------------------------------------------------------ */
@@ -378,10 +381,10 @@ static inline int poll_really(struct pollfd *fds, nfds_t count, long wait_ms)
 /* Set while a test waits for lookups, whose threads need real time. */
 static bool (*is_lookup_running)(void);
 
-int poll(struct pollfd *fds, nfds_t count, int wait_ms)
+int poll(struct pollfd *fds, nfds_t nfds, int timeout)
 {
     bool is_main = gettid() == getpid();
-    tn_time end = simulated_now + (tn_time)wait_ms * MS;
+    tn_time end = simulated_now + (tn_time)timeout * MS;
     for (;;) {
         bool needs_time = is_lookup_running != NULL && is_lookup_running();
         pthread_mutex_lock(&network_mutex);
@@ -390,7 +393,7 @@ int poll(struct pollfd *fds, nfds_t count, int wait_ms)
         tn_time next = tn__smaller(serve(), end);
         allocations_until_failure = allocations;
         bool has_steps = network.played_count < network.steps_count || next < end;
-        int ready = poll_really(fds, count, 0);
+        int ready = poll_really(fds, nfds, 0);
         bool is_over = ready != 0 || simulated_now >= end;
         bool jumps = !needs_time && (is_main || (has_steps && network.threads_move_clock));
         if (!is_over && jumps) {
@@ -401,7 +404,7 @@ int poll(struct pollfd *fds, nfds_t count, int wait_ms)
         if (is_over) {
             return ready;
         }
-        if (is_main && wait_ms >= 3600000 && next == end && jumps) {
+        if (is_main && timeout >= 3600000 && next == end && jumps) {
             fprintf(stderr, "the client waits for ever after step %zu\n", network.played_count);
             abort();
         }

@@ -2,6 +2,9 @@
 #ifndef TN_TESTS_SCRIPTED_CLIENT_H
 #define TN_TESTS_SCRIPTED_CLIENT_H
 
+#ifndef _GNU_SOURCE
+#define _GNU_SOURCE
+#endif
 #include <sys/resource.h>
 
 #include <tenure/client.h>

@@ -47,7 +47,7 @@ const isRefusal = (error, code) => error instanceof Refusal && error.code === co
 async function send(path, options) {
     options.signal?.throwIfAborted();
     const token = session.token;
-    /* The first header: see src/server/http/origin.h. The second leaves Authorization to a proxy. */
+    /* The first header: see server/http/origin.h. The second leaves Authorization to a proxy. */
     const answer = await fetch(BASE + path, {...options, cache: "no-store", headers: {
         "X-Requested-With": "tenure", ...token && {"Grpc-Metadata-Token": token}}});
     const fresh = answer.headers.get("Tenure-Token");
