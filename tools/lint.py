@@ -30,7 +30,10 @@ HERE = pathlib.Path(__file__).resolve().parent.parent
 RELEASE = "afc5a8d9"
 C_FLAGS = ["-xc", "-std=c17", "-Iinclude", "-Isrc", "-Itests", "-Iexamples",
            '-DTN_SOURCE_DIR="."', '-DTN_BINARY_DIR="build"']
+# A source file defines _GNU_SOURCE before its includes. A header that is checked alone lacks that.
+HEADER_FLAGS = [*C_FLAGS, "-D_GNU_SOURCE="]
 CXX_FLAGS = ["-xc++", "-std=c++17", "-Iinclude"]
+FLAGS = {".c": C_FLAGS, ".h": HEADER_FLAGS, ".cpp": CXX_FLAGS, ".hpp": CXX_FLAGS}
 SUFFIXES = {".c": "c", ".h": "c", ".cpp": "c", ".hpp": "c",
             ".py": "python", ".sh": "shell", ".js": "js"}
 TSC_FLAGS = ["--allowJs", "--checkJs", "--noEmit", "--strict", "--skipLibCheck", "--target",
@@ -105,7 +108,7 @@ def commands_for(root: pathlib.Path, names: list[str], analyzes: bool) -> list[l
     typed = [name for name in python if not name.startswith("tests/")]
     commands = [["clang-tidy", "--quiet", f"--config-file={HERE / '.clang-tidy'}",
                  *([] if analyzes else ["--checks=-clang-analyzer-*"]), name, "--",
-                 *(CXX_FLAGS if name.endswith("pp") else C_FLAGS)] for name in c]
+                 *FLAGS[pathlib.Path(name).suffix]] for name in c]
     if c:
         commands.append([*CLANG_FORMAT, "--dry-run", "--Werror", *c])
     if python:
