@@ -15,8 +15,9 @@
  * A ring that is above its share drops its oldest values in its next step, which a heartbeat brings
  * at the latest. So the rings converge to equal shares. A queue takes no more values.
  *
- * Two things may exceed a share, and the excess is not charged: values in the ring that are not on
- * this member's disk yet, and one value that is alone in the queue. So each group can always go on.
+ * Three things may exceed a share, and the excess is not charged: values in the ring that are not
+ * on this member's disk yet, one value that is alone in the queue, and a queue of less than a
+ * thousandth of the pool. So each group can always go on, however many others are stuck.
  *
  * Invariant (tn__replica_check): `used` is the sum of the groups' charges, and at most `bytes`. */
 #ifndef TN_REPLICA_VALUE_BUDGET_H
@@ -53,6 +54,14 @@ static inline uint64_t tn__value_pool_share(const struct tn__value_pool *pool, u
 {
     tn_assert(charge <= pool->used && pool->used <= pool->bytes);
     return (pool->bytes - (pool->used - charge)) / 4 * 3;
+}
+
+/* The same for a queue. Each stuck group divides the share of the others by four, and a queue
+ * without room would have each value read back from the disk by itself. */
+static inline uint64_t tn__value_pool_queue_share(const struct tn__value_pool *pool,
+                                                  uint64_t charge)
+{
+    return tn__larger(tn__value_pool_share(pool, charge), pool->bytes / 1024);
 }
 
 /* The group holds `bytes` now. Its charge grows up to its share at most. */

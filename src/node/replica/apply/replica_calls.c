@@ -68,7 +68,7 @@ static bool awaits_commits(const struct tn__replica_group *group)
 static void give_share(const struct tn__replica_group *group)
 {
     group->executor->share_bytes =
-        tn__value_pool_share(&group->replica->budget.machines, group->charges.machines);
+        tn__value_pool_queue_share(&group->replica->budget.machines, group->charges.machines);
 }
 
 /* After such a call, which may also have released entries. */

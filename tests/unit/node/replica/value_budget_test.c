@@ -23,6 +23,7 @@
 #define PENDING_MAX 64U
 #define VALUE_BYTES 10000U
 #define POOL_BYTES (20ULL * VALUE_BYTES)
+#define LARGE_POOL_BYTES (400ULL * VALUE_BYTES)
 #define NOBODY NODES
 
 /* Blocks have headers, and the allocator rounds them up. */
@@ -314,10 +315,11 @@ static void expect_all_executed(void)
     }
 }
 
-/* Node 0 leads all groups. */
+/* Node 0 leads all groups. `*state`, unless it is NULL, has the bytes of a pool. */
 static int begin(void **state)
 {
     static struct tn_node_counters counters;
+    uint64_t pool_bytes = *state != NULL ? *(uint64_t *)*state : POOL_BYTES;
     memset(nodes, 0, sizeof(nodes));
     absent = NOBODY;
     now = TN_SECOND;
@@ -336,7 +338,7 @@ static int begin(void **state)
                                                               .wake = on_wake,
                                                               .read = on_read},
                                                     .groups_max = GROUPS,
-                                                    .value_budget_bytes = 2 * POOL_BYTES};
+                                                    .value_budget_bytes = 2 * pool_bytes};
         nodes[self].replica =
             tn__replica_init(aligned_alloc(64, tn__replica_size(GROUPS)), &options);
         for (uint32_t id = 0; id < GROUPS; id++) {
@@ -454,6 +456,26 @@ static void a_stuck_group_leaves_the_others_enough_to_go_on_from_memory(void **s
     assert_int_equal(groups[1].read_back, 0);
 }
 
+static void many_stuck_groups_leave_another_one_room_for_short_values(void **state)
+{
+    (void)state;
+    struct group *groups = nodes[1].groups;
+    const uint32_t sound = GROUPS - 1;
+    for (uint32_t id = 0; id < sound; id++) {
+        groups[id].is_stuck = true;
+        write_values(id, id + 1, 400 >> id);
+    }
+    assert_true(memory_of(1) > LARGE_POOL_BYTES / 10 * 9);
+    for (uint32_t i = 0; i < 20; i++) {
+        for (uint32_t k = 0; k < 4; k++) {
+            propose(sound, 100);
+        }
+        run(10, 10 * TN_MILLISECOND);
+    }
+    assert_int_equal(groups[sound].executed, nodes[0].groups[sound].proposed);
+    assert_int_equal(groups[sound].read_back, 0);
+}
+
 static void a_value_above_the_budget_goes_through_and_takes_no_more_than_a_share(void **state)
 {
     (void)state;
@@ -520,6 +542,7 @@ static void a_closed_group_returns_its_share(void **state)
 
 int main(void)
 {
+    static uint64_t large_pool_bytes = LARGE_POOL_BYTES;
     const struct CMUnitTest tests[] = {
         TEST(all_groups_keep_one_pool_for_an_absent_member_which_fetches_the_rest),
         TEST(short_values_count_with_the_memory_that_they_take),
@@ -527,6 +550,9 @@ int main(void)
         TEST(an_idle_group_gives_up_memory_for_the_busy_ones),
         TEST(stuck_machines_share_one_pool_and_read_the_rest_once),
         TEST(a_stuck_group_leaves_the_others_enough_to_go_on_from_memory),
+        cmocka_unit_test_prestate_setup_teardown(
+            many_stuck_groups_leave_another_one_room_for_short_values, begin, end,
+            &large_pool_bytes),
         TEST(a_value_above_the_budget_goes_through_and_takes_no_more_than_a_share),
         TEST(a_value_that_does_not_fit_is_not_read_while_the_machine_is_stuck),
         TEST(values_stay_until_they_are_on_the_own_disk),
