@@ -9,7 +9,7 @@ import functools
 import json
 import re
 
-from members import cluster
+from members import Members, cluster
 
 UNKNOWN = "no-such-thing"
 BAD_VALUE = "\x01"
@@ -105,7 +105,18 @@ class Interface:
 
     @functools.cache
     def variables_under(self, command):
-        printed = self.run(*command.split(), command.split()[1], "--", "env")
+        """The cluster's lease time is so short that a stall of the machine could end the command
+        before it has printed anything. So the lock is that of another server."""
+        name = command.split()[1]
+        server = Members(self.members.folder / name, ["a"],
+                         self.members.address.replace("127.0.", "127.1.", 1))
+        try:
+            server.start_server("a", self.build, lease="10s")
+            server.call("a", "/health")
+            printed = self.run(*command.split(), name, "--", "env",
+                               TENURE_ENDPOINTS=server.endpoint("a"))
+        finally:
+            server.crash()
         assert "TENURE_ENDPOINTS=" in printed, f"{command} has not run its command: {printed}"
         return re.findall(r"^(TENURE_\w+)=", printed, re.M)
 

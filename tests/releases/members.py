@@ -49,10 +49,10 @@ class Members:
                 list(map(str, words)), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log,
                 text=True, cwd=self.folder, env=cluster.environment(ETCD_BCRYPT_COST="4"))
 
-    def start_server(self, name, build, *flags):
+    def start_server(self, name, build, *flags, lease="1s"):
         peers = ",".join(f"{one}={self.peer(one)}" for one in self.names)
         self.start(name, [build / "bin/tenured", "--name", name, "--data-dir", name, "--lease",
-                          "1s", "--listen-client", self.endpoint(name), *flags,
+                          lease, "--listen-client", self.endpoint(name), *flags,
                           *(["--peers", peers] if len(self.names) > 1 else [])])
 
     def start_servers(self, build, *flags):
