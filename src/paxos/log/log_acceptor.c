@@ -115,8 +115,8 @@ static void grow_ring(struct tn__log_acceptor *acceptor, struct tn__log_slot *sl
     }
 }
 
-/* Half as many, if an eighth does. Looked at once in many slots, so it costs next to nothing. */
-static void shrink_ring(struct tn__log_acceptor *acceptor, struct tn__log_slot *slots)
+/* Half as many, if an eighth does. Only while the first slot is in place 0, so that none moves. */
+static void shrink_ring(struct tn__log_acceptor *acceptor)
 {
     uint64_t used = acceptor->highest + 1 - acceptor->first;
     tn_assert(used <= acceptor->places);
@@ -124,11 +124,7 @@ static void shrink_ring(struct tn__log_acceptor *acceptor, struct tn__log_slot *
         (acceptor->first & (4ULL * acceptor->places - 1)) != 0) {
         return;
     }
-    uint32_t before = acceptor->places;
-    acceptor->places = before / 2;
-    for (uint64_t i = acceptor->first; i <= acceptor->highest; i++) {
-        move_slot(slots, i & (before - 1U), i & (acceptor->places - 1U));
-    }
+    acceptor->places /= 2;
 }
 
 /* The place of a slot of the ring, which may have needed another one. */
@@ -214,7 +210,7 @@ uint64_t tn__log_acceptor_drop_first(struct tn__log_acceptor *acceptor, struct t
     uint64_t handle = held->value.handle;
     *held = (struct tn__log_slot){0};
     acceptor->first++;
-    shrink_ring(acceptor, slots);
+    shrink_ring(acceptor);
     tn_assert(acceptor->first - 1 <= acceptor->highest);
     return handle;
 }
