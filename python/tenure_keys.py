@@ -781,7 +781,8 @@ class _Follower:
         return self.call.step / 4 * (1 << min(self._replacements, _DOUBLINGS_MAX))
 
     def _check(self, server: _Server) -> None:
-        """The `count` of an answer is that of the whole range, whatever the request filters."""
+        """Asks the store whether the stream has missed a change. A deletion shows in `count`, which
+        covers the whole range, also if the request filters by revision."""
         began = now()
         self._plan_check()
         fields: _Json = {"count_only": True}

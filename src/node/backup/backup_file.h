@@ -1,5 +1,5 @@
-/* The file of a backup, whatever its state is: that of the key-value store (backup.h has the
- * layout), a snapshot of etcd, or that of a group (group_backup.h).
+/* A backup file of any kind: a backup of the key-value store (backup.h has the layout), a snapshot
+ * of etcd, or a backup of a group (group_backup.h).
  *
  *   saving:  open --> add, add ... --> finish: sync, rename --> close
  *   checking: begin --> add, add ... --> finish: is it whole? --> end

@@ -153,7 +153,7 @@ static void only_a_connection_with_a_whole_and_sound_answer_is_kept(void **state
     tn__http_disconnect(&http);
     assert_int_equal(tn__http_connect(&http, IN(1000)), TN_OK);
     assert_true(tn__http_is_new(&http));
-    tn__http_release(&http); /* it was not used, whatever the last status was */
+    tn__http_release(&http); /* unused, so it is kept in spite of the earlier 500 */
     get("a#6 GET /", "499 ", TN_OK);
     tn__http_release(&http);
     assert_string_equal(open_connections(), "a");
