@@ -251,6 +251,22 @@ static void F4_a_failed_write_is_repeated_after_a_second_with_the_waits_of_all_t
     end(bench);
 }
 
+static void F4_a_failed_write_keeps_even_the_lowest_durable_ceiling(void **state)
+{
+    (void)state;
+    struct bench *bench = malloc(sizeof(*bench));
+    start_with(bench, (struct tn_lease_options){.ceiling = 1});
+    timer_at(bench, bench->now);
+    assert_int_equal(bench->effects.records_count, 1);
+    uint64_t write = bench->effects.records[0].write;
+    step(bench, (struct tn_event){.kind = TN_EVENT_WRITE_FAILED, .write = write});
+    struct tn_lease_status status;
+    tn_lease_status(bench->lease, bench->now, &status);
+    assert_int_equal(status.ceiling_failed, 1);
+    assert_int_equal(status.ceiling, 1);
+    end(bench);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -266,6 +282,7 @@ int main(void)
             an_acceptor_reports_to_a_query_whether_it_has_a_lease_and_since_when_it_is_quiet),
         cmocka_unit_test(a_frame_is_answered_item_by_item_and_a_malformed_one_is_left_out),
         cmocka_unit_test(F4_a_failed_write_is_repeated_after_a_second_with_the_waits_of_all_tables),
+        cmocka_unit_test(F4_a_failed_write_keeps_even_the_lowest_durable_ceiling),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

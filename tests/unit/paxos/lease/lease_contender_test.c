@@ -150,6 +150,23 @@ static void H7_retries_pause_for_as_long_as_they_have_taken_and_end_at_a_head_st
     end(bench);
 }
 
+static void H7_a_retry_that_fails_beside_an_active_rival_waits_for_its_report(void **state)
+{
+    (void)state;
+    struct bench *bench = settled(8, TN_OBSERVE_ONLINE);
+    request_x(bench, ACQUIRE, .turn = TN_TURN_WAIT, .priority = 2);
+    close_attempt(bench, D_P);
+    struct tn_ballot retry = step_attempt(bench);
+    bench->now += HEAD_START / 4;
+    hear(bench, 2, PREPARE, ballot(1, 2), .priority = 3);
+    hear(bench, 2, CLOSED, retry, .lease = ballot(1, 3), .remaining = D_P);
+    hear(bench, 3, CLOSED, retry, .lease = ballot(1, 3), .remaining = D_P);
+    assert_hint(bench, TN_MESSAGE_PREPARE, 2 | 4);
+    hear(bench, 2, PREPARE, HINT(2), .priority = 3); /* the rival waits, too */
+    assert_attempts(bench, true);
+    end(bench);
+}
+
 static void H7_retries_end_even_if_the_clock_stands_still(void **state)
 {
     (void)state;
@@ -641,6 +658,7 @@ int main(void)
         cmocka_unit_test(H1_a_hand_over_between_others_ends_only_by_a_message_that_is_not_older),
         cmocka_unit_test(H7_a_timer_does_not_make_an_owner_absent_whose_lease_is_known),
         cmocka_unit_test(H7_retries_pause_for_as_long_as_they_have_taken_and_end_at_a_head_start),
+        cmocka_unit_test(H7_a_retry_that_fails_beside_an_active_rival_waits_for_its_report),
         cmocka_unit_test(H7_retries_end_even_if_the_clock_stands_still),
         cmocka_unit_test(a_full_table_or_a_copied_directory_is_reported_and_not_retried_at_once),
         cmocka_unit_test(H3_each_step_of_priority_delays_an_attempt_by_one_back_off),

@@ -222,6 +222,21 @@ L1_a_member_that_connects_learns_the_own_leases_of_the_tables_that_ask_for_it(vo
     }
 }
 
+/* An unused table has the offset 0. So a read after the last table gets fields of the machine
+ * itself, which are not 0 here. */
+static void a_high_counter_shows_in_no_restart_wait_and_in_no_missing_table(void **state)
+{
+    (void)state;
+    struct bench *bench = settled_with((struct tn_lease_options){
+        .ceiling = ((TN_COUNTER_MAX >> 16) - 1) << 16, .tables[0].proposer_ns = D_P});
+    request_x(bench, ACQUIRE);
+    assert_int_equal(step_notice(bench, TN_NOTICE_INCIDENT)->reason, TN_REASON_COUNTER_EXHAUSTED);
+    assert_int_equal(tn__lease_longest_restart_wait(bench->lease),
+                     bench->options.tables[0].restart_wait_ns);
+    assert_int_equal(tn__lease_slots(bench->lease, 1), 0);
+    end(bench);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -233,6 +248,7 @@ int main(void)
         cmocka_unit_test(the_status_adds_up_the_tables_and_has_the_end_of_the_longest_restart_wait),
         cmocka_unit_test(
             L1_a_member_that_connects_learns_the_own_leases_of_the_tables_that_ask_for_it),
+        cmocka_unit_test(a_high_counter_shows_in_no_restart_wait_and_in_no_missing_table),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
