@@ -80,6 +80,28 @@ static void C2_a_member_that_has_left_is_not_awaited_for_long(void **state)
     }
 }
 
+/* The last ACCEPT of the leader shows the gap. It arrives after the leader has left. */
+static void C2_a_member_that_is_asked_after_it_has_left_is_not_awaited_for_long(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = cluster_new(3, NULL);
+    cluster_tenure(cluster, LEADER, 1, 3600 * TN_SECOND);
+    cluster_run(cluster, cluster->now + 10 * TN_MILLISECOND);
+    cluster->cut = 1U << LAGGARD;
+    cluster_propose(cluster, LEADER, 20);
+    cluster_run(cluster, cluster->now + TN_MILLISECOND);
+    cluster->cut = 0;
+    cluster_propose(cluster, LEADER, 1);
+    cluster_step(cluster, LAGGARD,
+                 &(struct tn_log_event){.kind = TN_LOG_EVENT_LEFT, .from = LEADER});
+    cluster_deliver(cluster, cluster_find(cluster, TN_LOG_ACCEPT, LEADER, LAGGARD));
+    assert_true(cluster_find(cluster, TN_LOG_FETCH, LAGGARD, LEADER) < cluster->mail_count);
+    cluster_crash(cluster, LEADER);
+    cluster_run(cluster, cluster->now + 500 * TN_MILLISECOND);
+    assert_int_equal(cluster->nodes[LAGGARD].committed, 20);
+    cluster_free(cluster);
+}
+
 static void K2_a_checkpoint_is_needed_if_the_others_have_dropped_the_slot(void **state)
 {
     (void)state;
@@ -158,6 +180,7 @@ int main(void)
         cmocka_unit_test(C2_a_member_of_which_nothing_is_known_is_asked_too),
         cmocka_unit_test(C2_a_second_silent_member_does_not_hide_the_others),
         cmocka_unit_test(C2_a_member_that_has_left_is_not_awaited_for_long),
+        cmocka_unit_test(C2_a_member_that_is_asked_after_it_has_left_is_not_awaited_for_long),
         cmocka_unit_test(K2_a_checkpoint_is_needed_if_the_others_have_dropped_the_slot),
         cmocka_unit_test(C2_an_answer_that_seems_to_be_under_way_hides_no_other_source),
         cmocka_unit_test(K2_an_answer_that_seems_to_be_under_way_hides_no_checkpoint),

@@ -8,6 +8,7 @@
 
 #include "paxos/log/log_forward.h"
 #include "paxos/log/log_leave.h"
+#include "paxos/log/log_machine.h"
 #include "support/log_tap.h"
 
 #define MANY (2U * TN_LOG_EFFECT_MESSAGES_MAX) /* more messages or notices than fit one step */
@@ -137,6 +138,37 @@ static void N4_each_value_that_has_waited_for_phase_1_gets_its_answer(void **sta
         assert_int_equal(cluster->committed, wins ? 2 * MANY + 3 : 0);
         cluster_free(cluster);
     }
+}
+
+/* The leader stalls with many forwards to answer. Then resends, its own vote, heartbeats and the
+ * next try of a read are due in the same step. The leader is the last member, so its vote comes
+ * after the resends. */
+static void a_step_that_is_full_of_messages_leaves_the_rest_for_later(void **state)
+{
+    (void)state;
+    enum { LEADER = 4 };
+    struct log_cluster *cluster =
+        cluster_new(5, &(struct tn_log_options){.window_slots = 256, .majority_reads = 1});
+    cluster->slow_disks = true;
+    cluster_tenure(cluster, LEADER, 1, FAR);
+    cluster_deliver_all(cluster);
+    propose_apart(cluster, 1);
+    cluster_deliver_all(cluster);
+    uint64_t read = cluster_read(cluster, LEADER);
+    cluster_drop_all(cluster);
+    cluster_writes_done(cluster);
+    while (cluster_counters(cluster, LEADER).proposed == 0) {
+        cluster_deliver(cluster, 0);
+    }
+    cluster->now += TN_SECOND;
+    cluster_fire(cluster, LEADER);
+    assert_int_equal(cluster->effects->messages_count,
+                     TN_LOG_EFFECT_MESSAGES_MAX - TN__LOG_MESSAGES_KEPT);
+    cluster_pass(cluster, 5 * TN_SECOND);
+    assert_fates(cluster, 1, CLUSTER_ASSIGNED);
+    assert_true(cluster_agrees(cluster, MANY));
+    assert_true(cluster->nodes[LEADER].reads[read].done);
+    cluster_free(cluster);
 }
 
 static void N5_own_and_forwarded_values_share_the_longest_runs(void **state)
@@ -432,6 +464,7 @@ int main(void)
         cmocka_unit_test(V3_a_stop_ends_each_proposal_and_read_that_waits),
         cmocka_unit_test(N4_each_forward_is_reported_as_lost_when_its_sender_stops),
         cmocka_unit_test(N4_each_value_that_has_waited_for_phase_1_gets_its_answer),
+        cmocka_unit_test(a_step_that_is_full_of_messages_leaves_the_rest_for_later),
         cmocka_unit_test(N5_own_and_forwarded_values_share_the_longest_runs),
         cmocka_unit_test(each_kind_of_run_ends_when_it_fills_a_frame),
         cmocka_unit_test(N6_forwards_without_an_answer_are_bounded_in_bytes),

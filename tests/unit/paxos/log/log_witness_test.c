@@ -550,6 +550,30 @@ static void X6_a_member_that_misses_only_uncommitted_slots_stays_a_copy(void **s
     cluster_free(cluster);
 }
 
+static void a_heartbeat_has_no_position_if_resends_have_filled_the_step(void **state)
+{
+    (void)state;
+    const struct tn_log_options options = {.window_slots = TN_LOG_RUN_MAX};
+    struct log_cluster *cluster = cluster_new_with_witnesses(5, &options, BIT(W));
+    lead(cluster, A, 1);
+    cluster->cut = BIT(W);
+    propose(cluster, A, 1);
+    pass(cluster, 5 * TN_SECOND);
+    cluster->cut = 31 & ~BIT(A);
+    cluster_propose(cluster, A, TN_LOG_RUN_MAX);
+    pass(cluster, 5 * TN_SECOND);
+    cluster->cut = 0;
+    cluster->now += 10 * TN_SECOND; /* all resends and heartbeats are due */
+    cluster_fire(cluster, A);
+    assert_int_equal(cluster->effects->entries_count, TN_LOG_EFFECT_ENTRIES_MAX);
+    uint32_t heartbeat = cluster_find(cluster, TN_LOG_HEARTBEAT, A, W);
+    assert_true(heartbeat < cluster->mail_count);
+    assert_int_equal(cluster->mail[heartbeat].message.checksum_slot, 0);
+    pass(cluster, 10 * TN_SECOND);
+    assert_int_equal(position_of(cluster), TN_LOG_RUN_MAX + 1);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -579,6 +603,7 @@ int main(void)
         cmocka_unit_test(X6_a_member_that_learns_of_a_commit_late_stays_a_copy),
         cmocka_unit_test(X6_a_member_stays_a_copy_if_the_leader_has_no_memory_for_what_it_accepted),
         cmocka_unit_test(X6_a_member_that_misses_only_uncommitted_slots_stays_a_copy),
+        cmocka_unit_test(a_heartbeat_has_no_position_if_resends_have_filled_the_step),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
