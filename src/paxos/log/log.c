@@ -427,7 +427,7 @@ static void settle(struct tn__log_turn *turn, bool calm)
         settle_stopped(turn);
         settle_share(log);
     }
-    if (steadiness == UNSTEADY) {
+    if (steadiness == UNSTEADY || log->checkpoint_asked != 0) {
         show_state(turn);
     }
     finish_records(turn);

@@ -102,6 +102,28 @@ static void C2_a_member_that_is_asked_after_it_has_left_is_not_awaited_for_long(
     cluster_free(cluster);
 }
 
+static void K2_the_step_that_asks_for_a_checkpoint_shows_the_new_state(void **state)
+{
+    (void)state;
+    const struct tn_log_options base = {.window_slots = 8, .retain_slots = 16, .learners = 2};
+    struct log_cluster *cluster = cluster_new(2, &base);
+    cluster_tenure(cluster, LEADER, 1, 3600 * TN_SECOND);
+    cluster_run(cluster, cluster->now + 10 * TN_MILLISECOND);
+    cluster->cut = 1U << LAGGARD;
+    cluster_propose(cluster, LEADER, 10);
+    cluster_run(cluster, cluster->now + TN_MILLISECOND);
+    cluster_event(cluster, LEADER, TN_LOG_EVENT_RETAIN, 8);
+    cluster->cut = 0;
+    cluster_propose(cluster, LEADER, 1);
+    cluster->slow_disks = true;
+    uint32_t states = cluster_count(cluster, LAGGARD, TN_LOG_NOTICE_STATE);
+    cluster_deliver(cluster, cluster_find(cluster, TN_LOG_ACCEPT, LEADER, LAGGARD));
+    assert_int_equal(log_cluster_status(cluster, LAGGARD).state, TN_LOG_STATE_BEHIND);
+    assert_int_equal(cluster_count(cluster, LAGGARD, TN_LOG_NOTICE_CHECKPOINT_NEEDED), 1);
+    assert_int_equal(cluster_count(cluster, LAGGARD, TN_LOG_NOTICE_STATE), states + 1);
+    cluster_free(cluster);
+}
+
 static void K2_a_checkpoint_is_needed_if_the_others_have_dropped_the_slot(void **state)
 {
     (void)state;
@@ -181,6 +203,7 @@ int main(void)
         cmocka_unit_test(C2_a_second_silent_member_does_not_hide_the_others),
         cmocka_unit_test(C2_a_member_that_has_left_is_not_awaited_for_long),
         cmocka_unit_test(C2_a_member_that_is_asked_after_it_has_left_is_not_awaited_for_long),
+        cmocka_unit_test(K2_the_step_that_asks_for_a_checkpoint_shows_the_new_state),
         cmocka_unit_test(K2_a_checkpoint_is_needed_if_the_others_have_dropped_the_slot),
         cmocka_unit_test(C2_an_answer_that_seems_to_be_under_way_hides_no_other_source),
         cmocka_unit_test(K2_an_answer_that_seems_to_be_under_way_hides_no_checkpoint),
