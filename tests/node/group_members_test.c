@@ -144,6 +144,24 @@ static void Z6_only_a_node_with_a_current_list_calls_a_member_unknown(void **sta
     group_cluster_end(&cluster);
 }
 
+static void J10_a_removed_node_refuses_proposals_and_reads(void **state)
+{
+    (void)state;
+    begin(3, NULL);
+    start_all();
+    assert_int_equal(group_cluster_add(&cluster, C, 'n', 1), 1);
+    assert_int_equal(tn_node_member_remove(node(A), "c", 0, CLUSTER_PATIENCE_NS), TN_OK);
+    struct tn_node_status status = {0};
+    for (tn_time since = 0; !status.removed; assert_true(cluster_patience(&since))) {
+        assert_int_equal(tn_node_status(node(C), &status), TN_OK);
+    }
+    struct tn_proposal_result result;
+    assert_int_equal(group_cluster_try(&cluster, C, 'n', 1, NULL, &result), TN_ERROR_NOT_IN_GROUP);
+    assert_int_equal(tn_group_read_wait(cluster.groups[C], TN_READ_LATEST, 0, NULL),
+                     TN_ERROR_NOT_IN_GROUP);
+    group_cluster_end(&cluster);
+}
+
 static void G8_a_node_outside_gets_no_values_and_knows_who_leads(void **state)
 {
     (void)state;
@@ -720,6 +738,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(Z6_only_a_node_with_a_current_list_calls_a_member_unknown),
+        cmocka_unit_test(J10_a_removed_node_refuses_proposals_and_reads),
         cmocka_unit_test(G8_a_node_outside_gets_no_values_and_knows_who_leads),
         cmocka_unit_test(G10_a_replaced_member_deletes_its_part_and_can_come_back),
         cmocka_unit_test(G8_a_group_on_all_members_gets_its_own),

@@ -517,7 +517,8 @@ void tn__replica_begin_change(struct tn__replica *replica, struct tn__member_cha
                               tn_time now, uint64_t random);
 /* No report follows. What was proposed may still be decided. Allowed in any state. */
 void tn__replica_cancel_change(struct tn__replica *replica, struct tn__member_change *change);
-/* All present and later changes end: this node has left (TN_ERROR_REMOVED) or stops (_CLOSED). */
+/* All present and later changes end: this node has left (TN_ERROR_REMOVED) or stops (_CLOSED).
+ * If it has left, so do the proposals and reads of the program's groups. */
 void tn__replica_end_changes(struct tn__replica *replica, int error);
 /* Call `report` of each change whose state is new. At the end of each turn, outside of events.
  * False: there was nothing to report. */

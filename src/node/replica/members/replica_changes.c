@@ -429,6 +429,9 @@ void tn__replica_end_changes(struct tn__replica *replica, int error)
 {
     tn_assert(error == TN_ERROR_REMOVED || error == TN_ERROR_CLOSED);
     replica->changes.end = error;
+    if (error == TN_ERROR_REMOVED) {
+        tn__replica_refuse_calls_after_removal(replica);
+    }
 }
 
 /* A `report` callback may add or cancel changes, so the scan restarts after each callback. */

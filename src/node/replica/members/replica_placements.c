@@ -121,13 +121,26 @@ static void refuse_calls_outside(struct tn__replica_group *group)
         return;
     }
     struct tn__placement former;
-    if ((tn__replica_is_outside(group) && !tn__deletion_has_vacated(&group->placement)) ||
+    if (group->replica->changes.end == TN_ERROR_REMOVED ||
+        (tn__replica_is_outside(group) && !tn__deletion_has_vacated(&group->placement)) ||
         (tn__replica_awaits_dissolution(group, &former) &&
          tn__placement_excludes(&former, tn__replica_self(group->replica)))) {
         tn__proposals_halt(group->proposals, TN_ERROR_NOT_IN_GROUP);
         tn__reads_halt(&group->reads, TN_ERROR_NOT_IN_GROUP);
     } else {
         group->proposals->refusal = group->reads.refusal = TN_OK;
+    }
+}
+
+void tn__replica_refuse_calls_after_removal(struct tn__replica *replica)
+{
+    tn_assert(replica->changes.end == TN_ERROR_REMOVED);
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        if (group->presence == TN__GROUP_HERE && group->id % TN_GROUP_KEY_STEP < TN_STORE_GROUP) {
+            refuse_calls_outside(group);
+            tn__replica_follow(replica, group);
+        }
     }
 }
 
