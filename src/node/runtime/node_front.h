@@ -280,6 +280,9 @@ bool tn__node_group_would_return(const struct tn_node *node, uint32_t id, tn_nod
 /* The member that holds the unexpired leader lease of the replicated log `id`, as far as this node
  * knows; 0: none. Call it on the event loop's thread. */
 tn_node_id tn__node_group_leader(const struct tn_node *node, uint32_t id);
+/* A group's status names the last leader that its log has heard from. Take that leader out if its
+ * lease has run out. Call it on the event loop's thread. */
+void tn__node_group_expire_leader(const struct tn_node *node, struct tn_group_status *status);
 /* `id` identifies a replicated log. Pass true for `is_awaited` when a watcher or other consumer on
  * this node needs that log's commits at once, and false when none does any more. By default, this
  * node may apply a commit late if no local request waits for it: see tn__replica_await(). Call this

@@ -256,6 +256,7 @@ void tn__metrics_groups_gather(struct tn__metrics_groups *groups, const struct t
     do {
         count = tn__node_groups_look(node, first, statuses, LOOK_MAX);
         for (uint32_t i = 0; i < count; i++) {
+            tn__node_group_expire_leader(node, &statuses[i]);
             add_group(groups, &statuses[i]);
             first = statuses[i].log.group + 1;
         }

@@ -144,6 +144,7 @@ void tn__api_groups(struct tn__api_call *call)
         count = tn__node_groups_look(call->api->node, at, statuses,
                                      left < LOOK_MAX ? (uint32_t)left : LOOK_MAX);
         for (uint32_t i = 0; i < count; i++) {
+            tn__node_group_expire_leader(call->api->node, &statuses[i]);
             json_array_append_new(groups, group_of(call->api, &statuses[i]));
             at = statuses[i].log.group + 1;
         }
