@@ -158,14 +158,13 @@ static int run_member(const struct tn_node_options *options, char *why, size_t w
     return error;
 }
 
-static int usage(FILE *out, int status)
+static void print_usage(void)
 {
-    fprintf(out,
-            "usage: scheduler [OPTION...]\n\n"
-            "Several processes elect a leader, which runs one job after the other.\n"
-            "After a clean stop, the next leader repeats no job.\n\n%s",
-            tn_node_options_help());
-    return status;
+    printf("usage: scheduler [OPTION...]\n\n"
+           "Several processes elect a leader, which runs one job after the other.\n"
+           "After a clean stop, the next leader repeats no job.\n"
+           "Its own defaults are --cluster scheduler and --table leader=1s.\n\n%s",
+           tn_node_options_help());
 }
 
 int main(int argc, char **argv)
@@ -185,7 +184,11 @@ int main(int argc, char **argv)
         errx(2, "%s", why);
     }
     if (argc > 1) {
-        return strcmp(argv[1], "--help") == 0 ? usage(stdout, 0) : usage(stderr, 2);
+        if (strcmp(argv[1], "--help") != 0) {
+            errx(2, "unknown argument %s. See --help", argv[1]);
+        }
+        print_usage();
+        return 0;
     }
     setlinebuf(stdout);
     sem_init(&wakeup, 0, 0);

@@ -10,6 +10,7 @@ import pathlib
 import re
 import sys
 import tempfile
+import urllib.request
 
 from pages import page, replaced
 
@@ -48,7 +49,7 @@ class Member:
 
     def __init__(self, name, command=None):
         self.name, self.runs_count = name, 0
-        self.command = command or replaced(GUIDE.block("--name a"), "--name a", f"--name {name}")
+        self.command = command or replaced(GUIDE.block("--peers"), "--name a", f"--name {name}")
         self.start()
 
     def start(self):
@@ -183,6 +184,12 @@ def back_up():
     shell(GUIDE.block("tenure backup"))
     shown = shell("tenure backup --verify scheduler.backup")
     suite.check("the backup has the group", "group 0" in shown, shown)
+    shell(replaced(GUIDE.block("tenure restore"), "a.tenure", "restored.tenure"))
+    restored = Member("restored", "./scheduler --name a --data-dir restored.tenure")
+    first = wait_for(lambda: restored.lines(r"job (\d+)"))
+    restored.crash()
+    restored.log.unlink()  # its jobs are not those of the cluster
+    suite.check("a restored member goes on from the backup", first and int(first[0]) > 1, first)
 
 
 def remove_running_member(follower):
@@ -202,16 +209,40 @@ def crash_leader(members):
     leader.await_ready()
 
 
-@GUIDE.tests("A lost quorum")
-def recover(members):
+def restart_with_the_option_follower(member, follower):
+    follower.stop()
+    follower.start()
+    follower.await_ready()
+    suite.check("a follower does not warn of --follower", not follower.lines(".*--follower.*"),
+                follower.log.read_text())
+    member.stop()
+    usual, member.command = member.command, f"{member.command} --follower"
+    member.start()
+    member.await_ready()
+    member.command = usual
+    suite.check("a voter warns that --follower has no effect",
+                member.lines(".*warning.*--follower has no effect.*"), member.log.read_text())
+
+
+def crash_voters(members):
     for member in members:
         member.crash()
+    suite.check("the follower names no dead leader",
+                wait_for(lambda: "no leader now" in shell("tenure leader")), logs())
+    with urllib.request.urlopen(f"http://{ENDPOINT}/metrics") as answer:
+        metrics = answer.read().decode()
+    suite.check("neither do its metrics", 'tenure_group_leader{group="0"} 0\n' in metrics, metrics)
+
+
+@GUIDE.tests("A lost quorum")
+def recover(members, follower):
+    follower.crash()
     shell(GUIDE.block("tenure recover").strip() + " --yes")
-    for member in members[1:]:
+    for member in *members[1:], follower:
         member.wipe()
-    for member in members:
+    for member in *members, follower:
         member.start()
-    for member in members:
+    for member in *members, follower:
         member.await_ready()
     await_next_job()
     suite.check("the recovered cluster goes on from the survivor's jobs",
@@ -225,9 +256,11 @@ def main():
     replace_leader(members)
     replace_c_by_d(members)
     back_up()
-    remove_running_member(follower)
+    restart_with_the_option_follower(members[-1], follower)
     crash_leader(members)
-    recover(members)
+    crash_voters(members)
+    recover(members, follower)
+    remove_running_member(follower)
 
 
 cluster.play(main, suite, SCRATCH)

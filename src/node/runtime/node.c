@@ -122,6 +122,18 @@ static int open_machine(struct tn_node *node, char *why, size_t why_size)
     return tn__node_replica_open(node);
 }
 
+static void remark_on_role(const struct tn_node *node)
+{
+    const struct tn__node_config *config = &node->config;
+    if (config->follows && (config->roster.followers >> config->self & 1U) == 0) {
+        tn__node_log(node, TN_LEVEL_WARNING,
+                     "--follower has no effect, because %s has joined without it. To make it a "
+                     "follower, use: tenure members remove %s. Then start it with an empty data "
+                     "directory",
+                     config->name, config->name);
+    }
+}
+
 /* Without a cluster key and a checked certificate, a connection is believed. */
 static void remark_on_strangers(const struct tn_node *node)
 {
@@ -211,6 +223,7 @@ static int open_peers(struct tn_node *node, char *why, size_t why_size)
     }
     if (error == 0) {
         remark_on_strangers(node);
+        remark_on_role(node);
         tn__node_gate_remark(node);
         tn__node_address_report(node, node->config.self);
     }

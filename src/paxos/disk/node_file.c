@@ -303,7 +303,7 @@ const char *tn__node_file_advice(int error)
     case TN_ERROR_READ_ONLY:
         return "it cannot be written: check its permissions and its mount";
     case TN_ERROR_LOCKED:
-        return "another process is using it, probably a running tenured: stop that one first. Each "
+        return "another process is using it, probably a running member: stop that one first. Each "
                "member needs its own directory";
     case TN_ERROR_NO_MEMORY:
         return "out of memory or file descriptors: raise the limit";
