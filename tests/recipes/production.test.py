@@ -249,6 +249,23 @@ def recover(members, follower):
                 jobs().count(1) == 1, logs())
 
 
+def lead_without_announcements(members):
+    """A follower never learns of the lease then, and knows the leader only from its log."""
+    for member in members:
+        member.crash()
+    lease = ".options.proposer_ns = TN_SECOND"
+    (SCRATCH / "quiet.c").write_text(replaced(
+        (SCRATCH / "examples/scheduler.c").read_text(), lease,
+        f"{lease}, .options.observe = TN_OBSERVE_OWNER"))
+    shell('cc quiet.c -o quiet -Iinclude -Lbuild/lib -ltenure -Wl,-rpath,"$PWD/build/lib"')
+    quiet = "env -u TENURED_TABLE ./quiet --name"
+    Member("x", f"{quiet} x --bootstrap --listen-peer 127.0.0.1:7101").await_ready()
+    Member("y", f"{quiet} y --follower --listen-peer 127.0.0.1:7109 --join 127.0.0.1:7101 "
+                "--listen-client 127.0.0.1:2379").await_ready()
+    suite.check("a follower shows a leader that does not announce its lease",
+                wait_for(lambda: "x leads" in shell("tenure leader")), logs())
+
+
 def main():
     members = start_cluster()
     follower = start_follower(members)
@@ -261,6 +278,7 @@ def main():
     crash_voters(members)
     recover(members, follower)
     remove_running_member(follower)
+    lead_without_announcements(members)
 
 
 cluster.play(main, suite, SCRATCH)

@@ -41,6 +41,7 @@
 #include "common/base/numbers.h"
 #include "common/base/random.h"
 #include "paxos/lease/lease_times.h"
+#include "paxos/lease/lease_view.h"
 #include "paxos/lease/quorum.h"
 #include "node/replica/apply/cluster_tag.h"
 #include "node/replica/candidacy.h"
@@ -328,6 +329,13 @@ tn_node_id tn__replica_find_leader(const struct tn__replica *replica, uint32_t g
         }
     }
     return 0;
+}
+
+bool tn__replica_is_leaderless(const struct tn__replica *replica, uint32_t group)
+{
+    const struct tn__replica_group *led = find_led(replica, group);
+    return (led == NULL || tn__lease_is_announced(replica->lease, (uint32_t)led->table)) &&
+           tn__replica_find_leader(replica, group) == 0;
 }
 
 /* A member that gets no announcement from the owner knows only the owner's id, not its token. */

@@ -189,6 +189,12 @@ uint32_t tn__lease_tables_count(const struct tn_lease *lease)
     return lease->tables_count;
 }
 
+bool tn__lease_is_announced(const struct tn_lease *lease, uint32_t table)
+{
+    tn_assert(table < lease->tables_count);
+    return tn__lease_table_at(lease, table)->options.observe != TN_OBSERVE_OWNER;
+}
+
 tn_time tn__lease_restart_wait_end(const struct tn_lease *lease, uint32_t table)
 {
     tn_assert(table < lease->tables_count);

@@ -25,6 +25,9 @@ bool tn__lease_keep_deadline(const struct tn_lease *lease, tn_time now, struct t
 
 uint32_t tn__lease_tables_count(const struct tn_lease *lease);
 
+/* Do the owners of this table's names announce their leases? */
+bool tn__lease_is_announced(const struct tn_lease *lease, uint32_t table);
+
 /* A4: when this node begins to vote in a table. */
 tn_time tn__lease_restart_wait_end(const struct tn_lease *lease, uint32_t table);
 

@@ -63,7 +63,7 @@ static inline bool tn__replica_is_relied_on(const struct tn__replica_group *grou
 bool tn__replica_take_placements(struct tn__replica *replica);
 
 /* This member has left the cluster. End the proposals and reads of the program's groups, which
- * would otherwise wait for their timeouts. The store's clients are the server's business. */
+ * would otherwise wait for their timeouts. The server ends the store's calls itself. */
 void tn__replica_refuse_calls_after_removal(struct tn__replica *replica);
 
 /* Give a new group its placement, before its first event. */

@@ -168,7 +168,7 @@ tn_node_id tn__node_group_leader(const struct tn_node *node, uint32_t id)
 void tn__node_group_expire_leader(const struct tn_node *node, struct tn_group_status *status)
 {
     if (status->log.mode == TN_LOG_MODE_LEASED &&
-        tn__replica_find_leader(node->replica, tn__node_group_key(node, status->log.group)) == 0) {
+        tn__replica_is_leaderless(node->replica, tn__node_group_key(node, status->log.group))) {
         status->log.leader = 0;
         status->leader_version = 0;
         status->leader_ns = 0;
