@@ -288,10 +288,16 @@ void tn__log_on_fetched(struct tn__log_turn *turn, const struct tn_log_message *
 
 /* ---- What is due ----------------------------------------------------------------------------- */
 
+/* The member may never answer again (N4). One that has only released the lease still does. */
+static bool has_left(const struct tn_log *log, uint32_t member)
+{
+    return !tn__log_is_present(log, member) && log->forwarding[member].answers_until == 0;
+}
+
 /* The next member in turn that has the slot after those known here. A poll goes to the other
  * members, once to each, as they may have more than is known. The leader comes last, because it has
- * the most to do. Only a member whose answer is overdue comes after it. `below`: a member that had
- * the slot, and has dropped it. */
+ * the most to do. Only a member that has left, or whose answer is overdue, comes after it.
+ * `below`: a member that had the slot, and has dropped it. */
 static uint32_t choose_member(const struct tn_log *log, bool poll, uint32_t *below)
 {
     uint32_t count = log->options.nodes_count;
@@ -310,7 +316,7 @@ static uint32_t choose_member(const struct tn_log *log, bool poll, uint32_t *bel
         }
         if (peer->retained > have + 1) {
             *below = member;
-        } else if (peer->overdue_at != 0) {
+        } else if (peer->overdue_at != 0 || has_left(log, member)) {
             overdue = overdue != TN__LOG_NOBODY ? overdue : member;
         } else if (member != log->leader) {
             return member;
@@ -441,14 +447,23 @@ void tn__log_catch_up_poll(struct tn__log_turn *turn)
     ask_member(turn, next);
 }
 
-/* Was the member asked only for news, while another one is known to have the slot? A candidate does
- * not wait for that answer, because all writes wait for the candidate. */
+/* While another member is known to have the slot, nobody waits for one that has left. Nor does a
+ * candidate wait for a member that it has asked only for news, because all writes wait for the
+ * candidate. */
 static bool has_better_source(const struct tn_log *log)
 {
+    uint32_t asked = log->fetch_from;
+    if (asked == TN__LOG_NOBODY) {
+        return false;
+    }
+    bool is_for_news =
+        log->proposer.phase == TN__LOG_PREPARING && log->peers[asked].committed <= known_upto(log);
+    if (!is_for_news && !has_left(log, asked)) {
+        return false;
+    }
     uint32_t below;
-    return log->proposer.phase == TN__LOG_PREPARING && log->fetch_from != TN__LOG_NOBODY &&
-           log->peers[log->fetch_from].committed <= known_upto(log) &&
-           choose_member(log, false, &below) != TN__LOG_NOBODY;
+    uint32_t best = choose_member(log, false, &below);
+    return best != TN__LOG_NOBODY && !has_left(log, best);
 }
 
 /* Ignore the member until it answers. An answer that may be arriving defers that, but only for a

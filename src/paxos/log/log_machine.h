@@ -534,7 +534,7 @@ void tn__log_on_refused(struct tn__log_turn *turn, const struct tn_log_message *
 void tn__log_on_left(struct tn__log_turn *turn);
 /* `leader` has finished Phase 1. Forwards to other members get only a moment for their answers. */
 void tn__log_forwards_new_leader(struct tn__log_turn *turn, uint32_t leader);
-/* Leader: has the member not left, or answered a heartbeat that was sent after it left? */
+/* Has the member not left, or answered a heartbeat that this node has sent after it left? */
 bool tn__log_is_present(const struct tn_log *log, uint32_t member);
 void tn__log_forward_due(struct tn__log_turn *turn);
 /* The member to ask for what only a leader can do. NOBODY: none is known. In a free group without a

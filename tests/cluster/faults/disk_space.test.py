@@ -72,6 +72,7 @@ def free_as_advised(name, condition):
 def small_writes_count_by_their_blocks():
     """To free its oldest segment, the WAL may pack the first writes of the outage into a few
     blocks. The sum then falls once, so the typical growth is judged."""
+    three.lead("b")  # so the witness must get the slots after its position from the next leader
     three.kill("b")
     growth = []
     for _ in range(5):

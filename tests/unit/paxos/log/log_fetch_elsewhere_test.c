@@ -102,6 +102,21 @@ static void C2_a_member_that_is_asked_after_it_has_left_is_not_awaited_for_long(
     cluster_free(cluster);
 }
 
+static void C2_a_member_that_has_left_is_not_awaited_if_the_next_leader_has_the_slot(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = fall_behind(3, 0);
+    cluster_run(cluster, cluster->now + 10 * TN_MILLISECOND);
+    assert_true(cluster->nodes[LAGGARD].committed < 200);
+    cluster_crash(cluster, LEADER);
+    cluster_step(cluster, LAGGARD,
+                 &(struct tn_log_event){.kind = TN_LOG_EVENT_LEFT, .from = LEADER});
+    cluster_tenure(cluster, 2, 2, 3600 * TN_SECOND);
+    cluster_run(cluster, cluster->now + 10 * TN_MILLISECOND);
+    assert_int_equal(cluster->nodes[LAGGARD].committed, 200);
+    cluster_free(cluster);
+}
+
 static void K2_the_step_that_asks_for_a_checkpoint_shows_the_new_state(void **state)
 {
     (void)state;
@@ -203,6 +218,7 @@ int main(void)
         cmocka_unit_test(C2_a_second_silent_member_does_not_hide_the_others),
         cmocka_unit_test(C2_a_member_that_has_left_is_not_awaited_for_long),
         cmocka_unit_test(C2_a_member_that_is_asked_after_it_has_left_is_not_awaited_for_long),
+        cmocka_unit_test(C2_a_member_that_has_left_is_not_awaited_if_the_next_leader_has_the_slot),
         cmocka_unit_test(K2_the_step_that_asks_for_a_checkpoint_shows_the_new_state),
         cmocka_unit_test(K2_a_checkpoint_is_needed_if_the_others_have_dropped_the_slot),
         cmocka_unit_test(C2_an_answer_that_seems_to_be_under_way_hides_no_other_source),

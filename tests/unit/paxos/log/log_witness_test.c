@@ -101,6 +101,20 @@ static void X4_it_votes_at_once_when_a_full_member_is_killed(void **state)
     cluster_free(cluster);
 }
 
+static void X4_it_commits_at_once_when_the_leader_is_killed(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(7);
+    propose(cluster, A, MANY);
+    kill_member(cluster, A);
+    cluster_tenure(cluster, B, 2, cluster->now + 3600 * TN_SECOND);
+    cluster_propose(cluster, B, 1);
+    pass(cluster, 10 * TN_MILLISECOND);
+    assert_int_equal(cluster->committed, MANY + 1);
+    assert_in_range(cluster->nodes[W].committed, MANY, MANY + 1);
+    cluster_free(cluster);
+}
+
 static void X4_it_keeps_the_log_for_a_member_that_is_lost_and_serves_it(void **state)
 {
     (void)state;
@@ -579,6 +593,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(X4_it_gets_positions_and_no_values_while_the_full_members_work),
         cmocka_unit_test(X4_it_votes_at_once_when_a_full_member_is_killed),
+        cmocka_unit_test(X4_it_commits_at_once_when_the_leader_is_killed),
         cmocka_unit_test(X4_it_keeps_the_log_for_a_member_that_is_lost_and_serves_it),
         cmocka_unit_test(X4_a_former_leader_that_answers_keeps_up),
         cmocka_unit_test(X4_beside_one_full_voter_it_never_rests),
