@@ -162,6 +162,37 @@ static void J10_a_removed_node_refuses_proposals_and_reads(void **state)
     group_cluster_end(&cluster);
 }
 
+static void store_error(void *data, const struct tn_proposal_result *result)
+{
+    atomic_store((_Atomic int *)data, result->error);
+}
+
+/* The second value is committed, but the removed node's machine is still busy with the first. */
+static void J10_a_proposal_in_flight_at_a_removal_has_an_unknown_outcome(void **state)
+{
+    (void)state;
+    begin(3, NULL);
+    start_all();
+    assert_int_equal(group_cluster_add(&cluster, C, 'n', 1), 1);
+    atomic_store(&cluster.counters[C].held, true);
+    assert_int_equal(group_cluster_add(&cluster, A, 'n', 1), 2);
+    const struct tn_propose_options options = {.machine = GROUP_MACHINE,
+                                               .timeout_ns = 10 * CLUSTER_PATIENCE_NS};
+    static _Atomic int error;
+    assert_int_equal(
+        tn_group_propose(cluster.groups[C], "add n 1", 7, &options, store_error, &error, NULL),
+        TN_OK);
+    for (tn_time since = 0; atomic_load(&cluster.counters[A].sums['n' - 'a']) < 3;) {
+        assert_true(cluster_patience(&since));
+    }
+    assert_int_equal(tn_node_member_remove(node(A), "c", 0, CLUSTER_PATIENCE_NS), TN_OK);
+    for (tn_time since = 0; atomic_load(&error) == TN_OK && cluster_patience(&since);) {
+    }
+    atomic_store(&cluster.counters[C].held, false);
+    assert_int_equal(atomic_load(&error), TN_ERROR_UNKNOWN);
+    group_cluster_end(&cluster);
+}
+
 static void G8_a_node_outside_gets_no_values_and_knows_who_leads(void **state)
 {
     (void)state;
@@ -739,6 +770,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(Z6_only_a_node_with_a_current_list_calls_a_member_unknown),
         cmocka_unit_test(J10_a_removed_node_refuses_proposals_and_reads),
+        cmocka_unit_test(J10_a_proposal_in_flight_at_a_removal_has_an_unknown_outcome),
         cmocka_unit_test(G8_a_node_outside_gets_no_values_and_knows_who_leads),
         cmocka_unit_test(G10_a_replaced_member_deletes_its_part_and_can_come_back),
         cmocka_unit_test(G8_a_group_on_all_members_gets_its_own),
