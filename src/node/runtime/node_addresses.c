@@ -33,11 +33,43 @@ static const char *find_other_addresses(const struct tn_node *node, uint32_t mem
     return differs ? used : NULL;
 }
 
+static bool has_external_address(const char *list)
+{
+    struct tn__address one;
+    enum tn__scheme scheme;
+    while (tn__address_next(&list, &one, &scheme)) {
+        if (!tn__address_is_loopback(&one)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Such a member works while it can dial all others. But two of them never meet. */
+static bool is_loopback_among_machines(const struct tn__node_config *config, uint32_t member)
+{
+    const char *stored = config->roster.addresses[member];
+    bool moves = member == config->self && has_external_address(config->peer_address);
+    if (stored[0] == '\0' || has_external_address(stored) || moves) {
+        return false;
+    }
+    for (uint32_t i = 0; i < config->members_count; i++) {
+        if (config->ids[i] != 0 && has_external_address(config->roster.addresses[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void tn__node_address_explain(const struct tn_node *node, uint32_t member, struct tn__text *text)
 {
     const struct tn__node_config *config = &node->config;
     const char *used = find_other_addresses(node, member);
     if (used == NULL) {
+        if (is_loopback_among_machines(config, member)) {
+            tn__text_add(text, "that is a loopback address, which members on other machines cannot "
+                               "reach. Restart it with its machine's address in --listen-peer");
+        }
         return;
     }
     int length = (int)strcspn(used, ",");

@@ -10,8 +10,8 @@
 void tn__node_fallbacks(const struct tn__node_config *config, struct tn__fallbacks *fallbacks);
 
 /* For this node, and for a member that is connected at a fallback address: append how the address
- * in use differs from the stored one, and the command that repairs that. Appends nothing for any
- * other member, or if they agree. */
+ * in use differs from the stored one, and the command that repairs that. Otherwise, append a
+ * warning if the member has only loopback addresses while another one has not. */
 void tn__node_address_explain(const struct tn_node *node, uint32_t member, struct tn__text *text);
 
 /* Log that text, if there is one. */

@@ -126,6 +126,40 @@ def test_moved_member(suite, folder):
     stop_all()
 
 
+def test_loopback_beside_other_machines(suite, folder):
+    """The option of an example for one machine is kept on a real host."""
+    advice = "a loopback address, which members on other machines cannot reach"
+
+    def member(name, *flags):
+        log = pathlib.Path(tempfile.mkdtemp(dir=folder)) / "log"
+        with open(log, "w", encoding="utf-8") as file:
+            process = start([TENURED, "--name", name, "--data-dir", f"{folder}/{name}", "--lease",
+                             "1s", "--insecure", *flags], stderr=file)
+        wait_for(lambda: "clients at" in log.read_text())
+        return process, log
+
+    def status():
+        return run([TENURE, "status", "--endpoints", "127.0.0.1:2401"])[1]
+
+    _, far_log = member("far", "--bootstrap", "--listen-peer", "0.0.0.0:2391", "--advertise-peer",
+                        "192.0.2.1:2391", "--listen-client", "127.0.0.1:2401")
+    flags = ["--follower", "--join", "127.0.0.1:2391", "--listen-client", "127.0.0.1:2402",
+             "--listen-peer", "127.0.0.1:2392"]
+    near, log = member("near", *flags)
+    suite.check("a_member_warns_of_its_loopback_address_beside_other_machines",
+                any("warning" in line and advice in line for line in log.read_text().splitlines()),
+                log.read_text())
+    suite.check("the_status_of_another_member_names_it", wait_for(lambda: advice in " ".join(
+        status().split())), status() + far_log.read_text())
+    near.kill()
+    near.wait()
+    _, log = member("near", *flags, "--advertise-peer", "192.0.2.2:2392")
+    suite.check("a_restart_with_another_address_repairs_it", wait_for(
+        lambda: "192.0.2.2:2392" in status()) and advice not in " ".join(status().split())
+        and advice not in log.read_text(), status() + log.read_text())
+    stop_all()
+
+
 def main():
     if "inside" not in sys.argv:
         inside = ["unshare", "--user", "--map-root-user", "--net", "--mount", sys.executable,
@@ -144,6 +178,7 @@ def main():
             test_name_not_known_yet(suite, folder)
             test_clients_everywhere(suite, folder)
             test_moved_member(suite, folder)
+            test_loopback_beside_other_machines(suite, folder)
         finally:
             stop_all()
     return suite.finish()
