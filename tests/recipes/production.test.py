@@ -49,7 +49,7 @@ class Member:
 
     def __init__(self, name, command=None):
         self.name, self.runs_count = name, 0
-        self.command = command or replaced(GUIDE.block("--peers"), "--name a", f"--name {name}")
+        self.command = command or replaced(GUIDE.block("--peers a="), "--name a", f"--name {name}")
         self.start()
 
     def start(self):
@@ -105,6 +105,15 @@ def check_each_job_has_run_once(situation):
     run = jobs()
     suite.check(f"no job is repeated or skipped {situation}", run == list(range(1, len(run) + 1)),
                 logs())
+
+
+def first_job_alone(command):
+    """Of a member that is a cluster by itself. 0: it runs none."""
+    alone = Member("alone", command)
+    run = wait_for(lambda: alone.lines(r"job (\d+)"))
+    alone.crash()
+    alone.log.unlink()  # its jobs are not those of the cluster
+    return int(run[0]) if run else 0
 
 
 def leader_of(members):
@@ -185,11 +194,8 @@ def back_up():
     shown = shell("tenure backup --verify scheduler.backup")
     suite.check("the backup has the group", "group 0" in shown, shown)
     shell(replaced(GUIDE.block("tenure restore"), "a.tenure", "restored.tenure"))
-    restored = Member("restored", "./scheduler --name a --data-dir restored.tenure")
-    first = wait_for(lambda: restored.lines(r"job (\d+)"))
-    restored.crash()
-    restored.log.unlink()  # its jobs are not those of the cluster
-    suite.check("a restored member goes on from the backup", first and int(first[0]) > 1, first)
+    first = first_job_alone("./scheduler --name a --data-dir restored.tenure")
+    suite.check("a restored member goes on from the backup", first > 1, first)
 
 
 def remove_running_member(follower):
@@ -237,6 +243,9 @@ def crash_voters(members):
 @GUIDE.tests("A lost quorum")
 def recover(members, follower):
     follower.crash()
+    shell("cp -a ops.tenure survivor.tenure; tenure recover survivor.tenure --yes")
+    first = first_job_alone("./scheduler --name ops --data-dir survivor.tenure")
+    suite.check("the follower may be the survivor", first > 1, first)
     shell(GUIDE.block("tenure recover").strip() + " --yes")
     for member in *members[1:], follower:
         member.wipe()

@@ -182,8 +182,9 @@ static const struct tn__flags_command command_table[] = {
                                     "that does not run are read, and no\nserver is asked.\n\n"
                                     "With --group the file has the state of that group of a "
                                     "program that embeds\na member, with its files.\n\n"
-                                    "FILE may be a named pipe, a device, or - for standard output. "
-                                    "With --verify,\n- is standard input.\n"},
+                                    "An existing FILE is replaced when the backup is complete. "
+                                    "FILE may be a named\npipe, a device, or - for standard "
+                                    "output. With --verify, - is standard input.\n"},
     [TN_TOOL_RESTORE] = {.name = "restore",
                          .arguments = "FILE --data-dir DIR",
                          .help = "found a new cluster with the data of a backup",

@@ -127,9 +127,9 @@ static void remark_on_role(const struct tn_node *node)
     const struct tn__node_config *config = &node->config;
     if (config->follows && (config->roster.followers >> config->self & 1U) == 0) {
         tn__node_log(node, TN_LEVEL_WARNING,
-                     "--follower has no effect, because %s has joined without it. To make it a "
-                     "follower, use: tenure members remove %s. Then start it with an empty data "
-                     "directory",
+                     "--follower has no effect, because %s is already a member with another role. "
+                     "To make it a follower while other members have the data, use: tenure members "
+                     "remove %s. Then start it with an empty data directory",
                      config->name, config->name);
     }
 }
