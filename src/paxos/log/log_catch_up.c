@@ -289,7 +289,7 @@ void tn__log_on_fetched(struct tn__log_turn *turn, const struct tn_log_message *
 /* ---- What is due ----------------------------------------------------------------------------- */
 
 /* The member may never answer again (N4). One that has only released the lease still does. */
-static bool has_left(const struct tn_log *log, uint32_t member)
+static bool is_absent(const struct tn_log *log, uint32_t member)
 {
     return !tn__log_is_present(log, member) && log->forwarding[member].answers_until == 0;
 }
@@ -316,7 +316,7 @@ static uint32_t choose_member(const struct tn_log *log, bool poll, uint32_t *bel
         }
         if (peer->retained > have + 1) {
             *below = member;
-        } else if (peer->overdue_at != 0 || has_left(log, member)) {
+        } else if (peer->overdue_at != 0 || is_absent(log, member)) {
             overdue = overdue != TN__LOG_NOBODY ? overdue : member;
         } else if (member != log->leader) {
             return member;
@@ -458,12 +458,12 @@ static bool has_better_source(const struct tn_log *log)
     }
     bool is_for_news =
         log->proposer.phase == TN__LOG_PREPARING && log->peers[asked].committed <= known_upto(log);
-    if (!is_for_news && !has_left(log, asked)) {
+    if (!is_for_news && !is_absent(log, asked)) {
         return false;
     }
     uint32_t below;
     uint32_t best = choose_member(log, false, &below);
-    return best != TN__LOG_NOBODY && !has_left(log, best);
+    return best != TN__LOG_NOBODY && !is_absent(log, best);
 }
 
 /* Ignore the member until it answers. An answer that may be arriving defers that, but only for a
