@@ -435,6 +435,45 @@ static void C1_a_group_that_is_founded_anew_has_no_commit_index_of_the_former_on
     story_end(&story);
 }
 
+static void settle_group(uint32_t process, bool deletes)
+{
+    for (uint32_t i = 0; !tn__world_settle_group(story.world, process, 0, deletes); i++) {
+        assert_true(i < 1000);
+        story_pass(&story, STORY_STEP_NS);
+    }
+}
+
+/* The group is deleted, and founded anew. d loses its WAL, and with it the group's new key. The old
+ * key is closed at all others, so a plan that counted it would name them as the obstacle. At this
+ * level, as after some recoveries, the cluster log does not say that the old key is dissolved. */
+static void Z4_no_plan_counts_a_group_under_an_outdated_key(void **state)
+{
+    (void)state;
+    begin_at_level(TN_FEATURE_GROUP_REPORTS - 1, 3, "");
+    for (uint32_t i = 0; i < 3; i++) {
+        assert_true(tn__world_close_group(story.world, i, 0));
+        settle_group(i, true);
+    }
+    story.world->keys[0] = TN_GROUP_KEY_STEP;
+    for (uint32_t i = 0; i < 3; i++) {
+        settle_group(i, false);
+    }
+    story_write_at(&story, 0);
+    uint32_t d = story_join(&story, "d");
+    story_await_voters(&story, 4);
+    lose_log(d);
+    assert_int_equal(tn__world_start(story.world, d), TN_OK);
+    story_pass(&story, 20 * TN_SECOND);
+    assert_int_equal(story.world->processes[d].groups[0].key, 0);
+    const struct tn__replica *replica = story.world->processes[d].replica;
+    struct tn__seen seen;
+    tn__replica_see(replica, &seen);
+    assert_true(seen.is_current);
+    assert_int_equal(seen.groups_count, 0);
+    tn__replica_free_seen(replica, &seen);
+    story_end(&story);
+}
+
 static tn_time hang_third_node_file(void *context, uint32_t process, enum tn__world_job job,
                                     tn_time due, struct tn__sim_disk_plan *faults)
 {
@@ -1233,6 +1272,7 @@ int main(void)
         cmocka_unit_test(Z5_a_group_that_only_others_have_opened_needs_its_first_voter),
         cmocka_unit_test(Z4_a_member_that_lags_does_not_count_voters_that_have_left),
         cmocka_unit_test(Z4_a_member_that_lags_counts_the_newest_voters_that_are_reported),
+        cmocka_unit_test(Z4_no_plan_counts_a_group_under_an_outdated_key),
         cmocka_unit_test(C1_a_group_that_is_founded_anew_has_no_commit_index_of_the_former_one),
         cmocka_unit_test(Z4_a_member_that_fails_to_store_the_feature_level_is_not_sound),
         cmocka_unit_test(U5_a_member_that_fails_to_store_the_feature_level_blocks_no_election),

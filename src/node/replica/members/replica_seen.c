@@ -124,13 +124,22 @@ struct tn__seen_group tn__replica_see_group(const struct tn__replica *replica,
     return tn__seen_group(seen, placement, read_own_log(here, &log), is_erased);
 }
 
+/* A damaged log can't take the key under which its group was founded anew (replica_foundings.c).
+ * No other member needs its old key, so no change waits for them to open it. */
+static bool has_outdated_key(const struct tn__replica_group *here)
+{
+    const struct tn__replica *replica = here->replica;
+    uint32_t key = tn__foundings_last_key(replica->members.placements, here->id);
+    return key != here->id && !tn__replica_serves_former(replica, key);
+}
+
 static void see_open_group(const struct tn__replica_group *here, struct tn__seen *seen)
 {
     const struct tn__replica_members *members = &here->replica->members;
     const struct tn__placement placement =
         tn__placements_find(members->placements, &members->roster, here->id);
-    if (placement.version != 0 ? placement.members != 0
-                               : here->founders == NULL && here->id != members->group) {
+    bool is_on_all = here->founders == NULL && here->id != members->group;
+    if (placement.version != 0 ? placement.members != 0 : is_on_all && !has_outdated_key(here)) {
         seen->groups[seen->groups_count++] = tn__replica_see_group(here->replica, seen, &placement);
     }
 }
