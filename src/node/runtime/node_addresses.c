@@ -45,7 +45,8 @@ static bool has_external_address(const char *list)
     return false;
 }
 
-/* Such a member works while it can dial all others. But two of them never meet. */
+/* Has this member only loopback addresses, while another member has an external one? It works while
+ * it can dial all others, but two such members on different machines never connect. */
 static bool is_loopback_among_machines(const struct tn__node_config *config, uint32_t member)
 {
     const char *stored = config->roster.addresses[member];
@@ -68,7 +69,8 @@ void tn__node_address_explain(const struct tn_node *node, uint32_t member, struc
     if (used == NULL) {
         if (is_loopback_among_machines(config, member)) {
             tn__text_add(text, "that is a loopback address, which members on other machines cannot "
-                               "reach. Restart it with its machine's address in --listen-peer");
+                               "reach. Restart it with its machine's address in --listen-peer or "
+                               "--peers");
         }
         return;
     }
