@@ -447,9 +447,9 @@ void tn__log_catch_up_poll(struct tn__log_turn *turn)
     ask_member(turn, next);
 }
 
-/* While another member is known to have the slot, nobody waits for one that has left. Nor does a
- * candidate wait for a member that it has asked only for news, because all writes wait for the
- * candidate. */
+/* Should this node give up its FETCH, and ask another member that is known to have the slot? Yes,
+ * if the asked member has left. A candidate also gives up a FETCH that has asked only for news,
+ * because all writes wait for the candidate. */
 static bool has_better_source(const struct tn_log *log)
 {
     uint32_t asked = log->fetch_from;
