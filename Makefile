@@ -176,6 +176,7 @@ else
 	@python3 bench/swap.py
 	@python3 bench/database.py
 	@python3 bench/holdings.py
+	@for run in "1 100" "64 100" "8 262144"; do build/bench/log_bench ring 7 1 $$run || exit; done
 	@for run in "1 100" "1 1000" "4 100" "4 1000"; do build/bench/founding_bench $$run || exit; done
 endif
 endif

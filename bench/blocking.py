@@ -10,7 +10,7 @@ import json
 import pathlib
 import statistics
 import subprocess
-from typing import Literal, NamedTuple
+from typing import NamedTuple
 
 import etcd
 import tables
@@ -18,7 +18,6 @@ from servers import cluster
 
 PROGRAM = cluster.BUILD / "bench/blocking_bench"
 STATE_BYTES = 1 << 20  # of each group
-PROCESSOR_RATIO_MAX = 0.8
 
 
 class Row(NamedTuple):
@@ -26,21 +25,20 @@ class Row(NamedTuple):
     groups: int
     load: str  # as blocking_bench takes it
     field: str  # of its output
-    target: Literal["ratio", "no higher", "no lower", "none"]
 
 
 def thread_rows(size: str, value_bytes: int) -> list[Row]:
     return [Row(f"100 blocking threads, {size}, {name}: {what}", groups,
-                f"threads:100:{value_bytes}", field, "ratio" if field == "cpu_us" else "none")
+                f"threads:100:{value_bytes}", field)
             for groups, name in ((1, "1 group"), (20, "20 groups"))
             for field, what in (("cpu_us", "processor time per value (µs)"),
                                 ("rate", "values a second"))]
 
 
 # A cluster gets its loads in this order. Large values come last, as they cause checkpoints.
-ROWS = [Row("one proposer: median (µs)", 1, "threads:1:100", "median_us", "no higher"),
-        Row("one proposer: 99th percentile (µs)", 1, "threads:1:100", "p99_us", "no higher"),
-        Row("64 in flight: values a second", 1, "flight:64:100", "rate", "no lower"),
+ROWS = [Row("one proposer: median (µs)", 1, "threads:1:100", "median_us"),
+        Row("one proposer: 99th percentile (µs)", 1, "threads:1:100", "p99_us"),
+        Row("64 in flight: values a second", 1, "flight:64:100", "rate"),
         *thread_rows("100 bytes", 100), *thread_rows("100 kB", 100_000)]
 
 Figures = dict[Row, list[float]]  # one for each round
@@ -73,18 +71,9 @@ def cell(rounds: list[float]) -> str:
             f"({tables.digits(min(rounds))}–{tables.digits(max(rounds))})")
 
 
-def comparison(row: Row, own: list[float], other: list[float]) -> list[str]:
-    """The cells with the ratio and with the target."""
+def ratio(own: list[float], other: list[float]) -> str:
     ratios = [mine / theirs for mine, theirs in zip(own, other)]
-    ratio = statistics.median(ratios)
-    rise = statistics.median(own) - statistics.median(other)
-    spread = max(max(rounds) - min(rounds) for rounds in (own, other))
-    text, is_met = {"ratio": (f"at most {PROCESSOR_RATIO_MAX}", ratio <= PROCESSOR_RATIO_MAX),
-                    "no higher": ("no worse", rise <= spread),
-                    "no lower": ("no worse", -rise <= spread),
-                    "none": ("", True)}[row.target]
-    return [f"{ratio:.2f} ({min(ratios):.2f}–{max(ratios):.2f})",
-            f"{text}: {'met' if is_met else 'missed'}" if text else ""]
+    return f"{statistics.median(ratios):.2f} ({min(ratios):.2f}–{max(ratios):.2f})"
 
 
 def main() -> None:
@@ -92,8 +81,7 @@ def main() -> None:
     parser.add_argument("rounds", type=int, nargs="?", default=4)
     parser.add_argument("--seconds", type=float, default=1.5, help="of a load in a round [1.5]")
     parser.add_argument("--other", type=pathlib.Path, metavar="FOLDER",
-                        help="compare with the library of this build folder; the targets are for "
-                             "release 0.7.0")
+                        help="compare with the library of this build folder")
     options = parser.parse_args()
     if options.rounds < 1 or options.seconds <= 0:
         parser.error("the rounds and the seconds must be positive")
@@ -108,9 +96,9 @@ def main() -> None:
     head = ["three members", "this build"]
     body = [[row.title, *(cell(figures[row]) for _, figures in sides)] for row in ROWS]
     if options.other:
-        head += ["the other build", "ratio", "target"]
+        head += ["the other build", "ratio"]
         for row, cells in zip(ROWS, body):
-            cells += comparison(row, sides[0][1][row], sides[1][1][row])
+            cells.append(ratio(sides[0][1][row], sides[1][1][row]))
     print(f"Measured on {etcd.machine()}.\n")
     print(tables.table(head, body))
 

@@ -8,6 +8,7 @@ import argparse
 import contextlib
 import json
 import pathlib
+import resource
 import statistics
 import subprocess
 import sys
@@ -31,6 +32,7 @@ PUTS = cluster.BUILD / "bench/client_puts_bench"
 TARGETS = (*etcd.TARGETS, LOCKS.name, PUTS.name, VALUES.name, blocking.PROGRAM.name)
 PLAN = rows.Plan(rounds=5, seconds=1)
 ROUND_TRIP_SECONDS = 0.010
+CONTENDERS = 4
 LOG_VALUES = 6000  # in the warm-up, and again in the measurement: about nine checkpoints
 LOG_STATE_BYTES = 1000
 LOG_SECONDS_MAX = 60
@@ -39,25 +41,25 @@ MEASURABLE_WRITES_MIN = 0.5  # of the values' bytes
 
 
 class Row(NamedTuple):
-    """The target is for the figure itself, or for its ratio to that of release 0.8.0."""
     key: str
     title: str
-    target: float
-    is_relative: bool = True
+    target: float | None = None  # the highest figure that meets it
 
 
 ROWS = (
-    Row("lease_us", "C: plain lock and unlock", 0.70),
-    Row("durable_us", "C: durable lock and unlock", 0.70),
-    Row("distant_put_us", "C: puts in a row, with a round trip of 10 ms to the member", 0.55),
-    Row("near_put_us", "C: the same on loopback", 0.90),
-    Row("tool_put_us", "one `tenure put`", 1.15),
-    Row("get_us", "C: get of 1 MB, the client's processor time", 0.10),
-    Row("put_us", "C: put of 1 MB, the same", 0.30),
-    Row("key_us", "C: a listed key of 1 kB, the same", 0.25),
-    Row("event_us", "C: a replayed event of 1 kB, the same", 0.30),
-    Row("written", "the log, values of 100 kB: bytes written ÷ their bytes", 1.10, False),
-    Row("snapshot", "`etcdctl snapshot save` of {keys:,} keys ÷ etcd 3.5's time", 1.25, False),
+    Row("lease_us", "C: plain lock and unlock"),
+    Row("durable_us", "C: durable lock and unlock"),
+    Row("lease_tls", "C: a contended plain lock, all processor time with mTLS ÷ without", 1.40),
+    Row("durable_tls", "C: the same for a durable lock", 1.40),
+    Row("distant_put_us", "C: puts in a row, with a round trip of 10 ms to the member"),
+    Row("near_put_us", "C: the same on loopback"),
+    Row("tool_put_us", "one `tenure put`"),
+    Row("get_us", "C: get of 1 MB, the client's processor time"),
+    Row("put_us", "C: put of 1 MB, the same"),
+    Row("key_us", "C: a listed key of 1 kB, the same"),
+    Row("event_us", "C: a replayed event of 1 kB, the same"),
+    Row("written", "the log, values of 100 kB: bytes written ÷ their bytes", 1.10),
+    Row("snapshot", "`etcdctl snapshot save` of {keys:,} keys ÷ etcd 3.5's time", 1.25),
 )
 
 Builds = dict[str, pathlib.Path]  # by side: "this", and perhaps "other"
@@ -74,11 +76,12 @@ def add(figures: rows.Figures, side: str, result: dict[str, float]) -> None:
         figures.setdefault(key, {}).setdefault(side, []).append(value)
 
 
-def run(build: pathlib.Path, program: pathlib.Path, *words: object) -> dict[str, float]:
+def run(build: pathlib.Path, program: pathlib.Path, *words: object,
+        **variables: str) -> dict[str, float]:
     """Runs a program of this build with the library of that one."""
     result: dict[str, float] = json.loads(subprocess.check_output(
-        [str(word) for word in (program, *words)], env=blocking.environment_of(build, program),
-        timeout=600))
+        [str(word) for word in (program, *words)],
+        env=blocking.environment_of(build, program) | variables, timeout=600))
     return result
 
 
@@ -120,6 +123,39 @@ def measure_client(folder: pathlib.Path, builds: Builds, plan: rows.Plan,
         cluster.stop_all()
 
 
+def time_contended_lock(build: pathlib.Path, members: Servers, recipe: str,
+                        seconds: float) -> float:
+    """The processor time of the clients and the members for one lock."""
+    def spent() -> float:
+        clients = resource.getrusage(resource.RUSAGE_CHILDREN)
+        return clients.ru_utime + clients.ru_stime + members.seconds()
+
+    tls = members.tls
+    files = {"TENURE_CA": tls.ca, "TENURE_CERT": tls.cert, "TENURE_KEY": tls.key} if tls else {}
+    ports = [host.rpartition(":")[2] for host in members.hosts]
+    before = spent()
+    count = run(build, LOCKS, recipe, "fight", CONTENDERS, seconds, *ports, **files)["count"]
+    return (spent() - before) / count
+
+
+def measure_tls(folder: pathlib.Path, builds: Builds, plan: rows.Plan,
+                figures: rows.Figures) -> None:
+    certificates = Certificates(pathlib.Path(tempfile.mkdtemp(dir=folder)))
+    for side, build in builds.items():
+        with contextlib.ExitStack() as stack:
+            clusters = []
+            for tls in (None, certificates):
+                clusters.append(Servers(str(build / "bin/tenured"),
+                                        pathlib.Path(tempfile.mkdtemp(dir=folder)), 3, tls))
+                stack.callback(clusters[-1].remove)
+            for members in clusters:  # this waits until they grant locks
+                time_contended_lock(build, members, "lease", plan.seconds / 10)
+            for recipe in ("lease", "durable") * plan.rounds:
+                plain, secure = (time_contended_lock(build, members, recipe, 2 * plan.seconds)
+                                 for members in clusters)
+                add(figures, side, {f"{recipe}_tls": secure / plain})
+
+
 def measure_log(builds: Builds, plan: rows.Plan, figures: rows.Figures) -> None:
     for side in turns(list(builds), min(plan.rounds, LOG_ROUNDS_MAX)):
         result = run(builds[side], blocking.PROGRAM, 1, LOG_STATE_BYTES, LOG_SECONDS_MAX,
@@ -156,23 +192,22 @@ def spread(values: list[float]) -> str:
 
 
 def cells(row: Row, figures: rows.Figures) -> list[str]:
-    """A cell for each build. With two builds, the ratio and the target follow."""
+    """A cell for each build, their ratio if there are two, and the target."""
     sides = figures[row.key]
     shown = [tables.cell(figures, row.key, side) if row.key.endswith("_us") else spread(values)
              for side, values in sides.items()]
-    if "other" not in sides:
-        return shown
-    ratios = [own / other for own, other in zip(sides["this"], sides["other"])]
-    is_met = statistics.median(ratios if row.is_relative else sides["this"]) <= row.target
-    return [*shown, spread(ratios), f"{'ratio' if row.is_relative else 'this build'} at most "
-                                    f"{row.target:.2f}: {'met' if is_met else 'missed'}"]
+    if "other" in sides:
+        shown.append(spread([own / other for own, other in zip(sides["this"], sides["other"])]))
+    if row.target is None:
+        return [*shown, "–"]
+    is_met = statistics.median(sides["this"]) <= row.target
+    return [*shown, f"at most {row.target:.2f}: {'met' if is_met else 'missed'}"]
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--other", type=pathlib.Path, metavar="FOLDER",
-                        help="alternate with the members and libraries of this build folder; the "
-                             "targets are for release 0.8.0")
+                        help="alternate with the members and libraries of this build folder")
     parser.add_argument("--trial", action="store_true",
                         help="one very short round, to test the benchmark itself")
     options = parser.parse_args()
@@ -186,11 +221,12 @@ def main() -> None:
     figures: rows.Figures = {}
     with tempfile.TemporaryDirectory(prefix="costs-") as folder:
         measure_client(pathlib.Path(folder), builds, plan, figures)
+        measure_tls(pathlib.Path(folder), builds, plan, figures)
         measure_snapshots(pathlib.Path(folder), builds, plan, figures)
     measure_log(builds, plan, figures)
     print(f"Measured on {etcd.machine()}.\n")
     print(tables.table(
-        ["load", "this build", *(["the other build", "ratio", "target"] if options.other else [])],
+        ["load", "this build", *(["the other build", "ratio"] if options.other else []), "target"],
         [[row.title.format(keys=plan.sized(rows.LARGE_KEYS)), *cells(row, figures)]
          for row in ROWS]))
 

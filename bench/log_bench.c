@@ -3,6 +3,7 @@
  *   flight N BYTES   N proposals in flight, one group: the floor and the log. Before each round the
  *                    members make a checkpoint, so that they have segments to use again
  *   alone N BYTES    the same without the floor, to look at with a profiler
+ *   ring N BYTES     the same load on two clusters: one writes by io_uring, and one by a thread
  *   groups N [F]     F in flight over N groups, and over one [256]
  *   many N [F]       over N groups only, to look at with a profiler
  *   catchup BYTES    a member was away while a gibibyte (SECONDS 1: less) of such values came; how
@@ -92,6 +93,30 @@ static void flight(uint32_t rounds, double seconds, uint32_t in_flight, uint32_t
         fflush(stdout);
     }
     log_cluster_end(&cluster);
+}
+
+static void ring(uint32_t rounds, double seconds, uint32_t in_flight, uint32_t bytes)
+{
+    const struct log_order order = {
+        .in_flight = in_flight, .value_bytes = bytes, .groups = 1, .quiet = 1, .seconds = seconds};
+    struct log_cluster clusters[2] = {{.state_bytes = 1ULL << 20}, {.state_bytes = 1ULL << 20}};
+    for (uint32_t by_thread = 0; by_thread < 2; by_thread++) {
+        log_cluster_start(&clusters[by_thread], 1, by_thread ? UINT32_MAX : 0); /* all members */
+        grow_log(&clusters[by_thread]);
+    }
+    for (uint32_t i = 0; i < rounds; i++) {
+        printf("{\"in_flight\": %u, \"bytes\": %u", in_flight, bytes);
+        for (uint32_t by_thread = 0; by_thread < 2; by_thread++) {
+            struct log_result log;
+            shorten_log(&clusters[by_thread]);
+            log_cluster_order(&clusters[by_thread], &order, &log);
+            print_load(by_thread ? "thread_" : "ring_", &log.load, log.cpu_us);
+        }
+        printf("}\n");
+        fflush(stdout);
+    }
+    log_cluster_end(&clusters[1]);
+    log_cluster_end(&clusters[0]);
 }
 
 static void groups(uint32_t rounds, double seconds, uint32_t count, uint32_t in_flight,
@@ -359,8 +384,8 @@ int main(int argc, char **argv)
     if (argc < 4) {
         fprintf(
             stderr,
-            "usage: log_bench flight|alone|groups|many|catchup|idle|reads|prepare|checkpoints|slow "
-            "ROUNDS SECONDS [N [BYTES|F]]\n");
+            "usage: log_bench flight|alone|ring|groups|many|catchup|idle|reads|prepare|"
+            "checkpoints|slow ROUNDS SECONDS [N [BYTES|F]]\n");
         return 2;
     }
     uint32_t rounds = (uint32_t)strtoul(argv[2], NULL, 10);
@@ -373,6 +398,8 @@ int main(int argc, char **argv)
     }
     if (strcmp(argv[1], "flight") == 0 || strcmp(argv[1], "alone") == 0) {
         flight(rounds, seconds, number, bytes, argv[1][0] == 'f');
+    } else if (strcmp(argv[1], "ring") == 0) {
+        ring(rounds, seconds, number, bytes);
     } else if (strcmp(argv[1], "groups") == 0 || strcmp(argv[1], "many") == 0) {
         groups(rounds, seconds, number, argc > 5 ? bytes : 256, argv[1][0] == 'g');
     } else if (strcmp(argv[1], "catchup") == 0) {
@@ -391,7 +418,7 @@ int main(int argc, char **argv)
         slow(rounds, seconds);
     } else {
         fprintf(stderr,
-                "log_bench: %s is none of flight, alone, groups, many, catchup, idle, reads, "
+                "log_bench: %s is none of flight, alone, ring, groups, many, catchup, idle, reads, "
                 "prepare, checkpoints, slow\n",
                 argv[1]);
         return 2;

@@ -24,7 +24,6 @@ PROGRAM = cluster.BUILD / "bench/restart_bench"
 VALUES = 200_000  # of 1,000 bytes
 COMPARED_GROUPS = 100
 READ_RATIO_MAX = 2
-TIME_RATIO_MAX = 0.5
 PATIENCE = 600
 
 
@@ -126,9 +125,8 @@ def targets(own: list[Restart], other: list[Restart] | None = None) -> list[list
               verdict(read, READ_RATIO_MAX)],
              ["time, s", cells(own)[0], cells(other)[0] if other else "–", "–"]]
     if other:
-        ratios = [one.seconds / former.seconds for one, former in zip(own, other)]
-        lines.append(["time ÷ that of the other build", spread(ratios), "1",
-                      verdict(ratios, TIME_RATIO_MAX)])
+        ratios = [mine.seconds / theirs.seconds for mine, theirs in zip(own, other)]
+        lines.append(["time ÷ that of the other build", spread(ratios), "1", "–"])
     return lines
 
 

@@ -23,9 +23,8 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from calls import Connection, field, integer
-from servers import ALL, END, FIRST, ROOT, STRIDE, Servers, beside, cluster, key, result_of
+from servers import ALL, END, FIRST, STRIDE, Servers, beside, cluster, key, result_of
 
-BEFORE = "afc5a8d9"
 FACTORS = (0.25, 0.5, 1, 1.5, 2, 3, 4, 5, 7, 10)
 MIB = 1 << 20
 Rounds = Sequence[Sequence[float]]
@@ -61,12 +60,6 @@ class Table:
             self.start().fill(self.sized(keys))
             self.stores[keys] = self.own.pop()
         return self.stores[keys]
-
-    def before(self) -> str:
-        """The program of the release, which is built at the first call."""
-        script = ROOT / "tests" / "releases" / "releases.py"
-        build = subprocess.check_output([sys.executable, script, self.options.before], text=True)
-        return f"{build.strip()}/bin/tenured"
 
     def alternate(self, measure: Callable[[Any], float], *sides: Any) -> Rounds:
         return [[measure(side) for side in sides] for _ in range(self.options.rounds)]
@@ -333,10 +326,9 @@ def emptied(table: Table) -> None:
 
 
 def start(table: Table) -> None:
-    """Both programs start on copies of one directory, which the release has written."""
-    def measure(program: str) -> float:
+    """Each round starts on a copy of one directory."""
+    def measure() -> float:
         shutil.copytree(saved, data)
-        servers.store.program = program
         servers.client = servers.start()
         seconds = servers.seconds()
         if integer(servers.client.call("KV/Range", ALL + field(9, 1)), 4) != servers.keys:
@@ -346,31 +338,25 @@ def start(table: Table) -> None:
         return seconds
 
     def add(what: str) -> None:
-        table.add_ratio(f"start with {servers.keys:,} keys {what}, against {BEFORE}",
-                        [(measure(cluster.TENURED), measure(before))
-                         for _ in range(min(3, table.options.rounds))], "s", 1 / 3)
+        rounds = [measure() for _ in range(min(3, table.options.rounds))]
+        table.print(f"| start with {servers.keys:,} keys {what}: processor time | "
+                    f"{statistics.median(rounds):.1f} s ({min(rounds):.1f}–{max(rounds):.1f}) "
+                    "| | |")
         shutil.rmtree(saved)
 
-    before = table.before()
-    tool = str(pathlib.Path(before).with_name("tenure"))
-    servers = table.start(before)
+    servers = table.start()
     data, saved, backup = (servers.folder / name for name in ("s1", "saved", "backup"))
     servers.fill(table.sized(5_000_000))
     servers.kill()
     result_of([cluster.TENURE, "backup", str(backup), "--json", "--data-dir", str(data)])
     data.rename(saved)
     add("and their history, from checkpoint and log")
-    result_of([tool, "restore", str(backup), "--json", "--name", "s1", "--data-dir", str(saved)])
+    result_of([cluster.TENURE, "restore", str(backup), "--json", "--name", "s1", "--data-dir",
+               str(saved)])
     add("without history, from a checkpoint")
 
 
 # ---- The ordinary path ---------------------------------------------------------------------------
-
-def one_put(table: Table) -> None:
-    sides = (table.start(count=3), table.start(table.before(), 3))
-    table.add_ratio(f"median put of one client, against {BEFORE}", table.alternate(
-        lambda servers: puts_at_leader(servers, 2)["median_us"], *sides), "µs", 1)
-
 
 def log(table: Table) -> None:
     status, out, err = cluster.run([cluster.BUILD / "bench" / "log_bench", "flight", "7", "2", "1",
@@ -419,8 +405,8 @@ def kubernetes(table: Table) -> None:
 
 
 ROWS = {row.__name__.replace("_", "-"): row for row in (
-    idle, watchers, waiters, audit_log, slow_follower, one_put, log, emptied, start, growth, page,
-    stalls, kubernetes)}
+    idle, watchers, waiters, audit_log, slow_follower, log, emptied, start, growth, page, stalls,
+    kubernetes)}
 
 
 def main() -> int:
@@ -431,7 +417,6 @@ def main() -> int:
     parser.add_argument("--size", type=float, default=1, help="multiplies all sizes, for a trial")
     parser.add_argument("--factors", nargs="+", type=float, default=FACTORS, metavar="FACTOR",
                         help="of `bench kubernetes`, among which the largest is searched")
-    parser.add_argument("--before", default=BEFORE, help=f"a build folder of {BEFORE}")
     parser.add_argument("--folder", help="where the members keep their data")
     options = parser.parse_args()
     if options.rounds < 1 or not 0.01 <= options.size <= 1:

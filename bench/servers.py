@@ -131,6 +131,8 @@ class Servers:
         for path in (self.folder / "s1").iterdir():
             if path.name != "member":
                 path.unlink()
+        for path in list((self.folder / "s1").glob("member/stale-*")):
+            path.rename(path.with_name(path.name.removeprefix("stale-")))
 
     def snapshot_command(self) -> list[str]:
         return ["etcdctl", "--endpoints", f"{self.scheme}://{self.hosts[0]}",

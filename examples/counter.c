@@ -53,7 +53,7 @@ int main(int argc, char **argv)
     }
 
     while (!stopping) {
-        error = tn_group_propose_wait(group, "", 0, &addition, &reply, sizeof(reply), NULL);
+        error = tn_group_propose_wait(group, "+1", 2, &addition, &reply, sizeof(reply), NULL);
         printf("%s, total %ld\n", tn_strerror(error), reply);
         sleep(1);
     }

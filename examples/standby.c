@@ -70,7 +70,8 @@ static int serve(struct tn_lock *lock, struct tn_watch *watch, char *why, size_t
 static int wait_and_serve(char *why, size_t why_size)
 {
     struct tn_lock *lock;
-    int error = tn_client_lock(client, "/app/active", NULL, TN_TIME_NEVER, &lock, why, why_size);
+    int error =
+        tn_client_lock(client, "/locks/app/active", NULL, TN_TIME_NEVER, &lock, why, why_size);
     if (error != TN_OK) {
         return error;
     }

@@ -96,20 +96,8 @@ install(DIRECTORY ${packaging}/systemd/examples DESTINATION ${CMAKE_INSTALL_DOCD
 install(FILES ${packaging}/grafana/tenure.json ${packaging}/prometheus/tenure.rules.yml
     DESTINATION ${CMAKE_INSTALL_DATADIR}/tenure)
 
-# The Python package and its aliases. They replace the single files and stub packages of 0.8.0. A
-# type checker would prefer such a stub package to the package's own types.
-set(python_dir ${CMAKE_INSTALL_DATADIR}/tenure/python)
-foreach(name tenure tenure_keys tenure_node tenure_sim)
-    install(CODE "
-        get_filename_component(base \"\${CMAKE_INSTALL_PREFIX}/\" ABSOLUTE)
-        get_filename_component(folder \"${python_dir}\" ABSOLUTE BASE_DIR \"\${base}\")
-        set(folder \"\$ENV{DESTDIR}\${folder}\")
-        file(REMOVE_RECURSE \"\${folder}/${name}.py\" \"\${folder}/${name}-stubs\"
-            \"\${folder}/__pycache__\")
-    ")
-    install(DIRECTORY python/${name} DESTINATION ${python_dir} FILES_MATCHING
-        PATTERN "*.py" PATTERN "*.pyi" PATTERN py.typed PATTERN __pycache__ EXCLUDE)
-endforeach()
+install(DIRECTORY python/tenure DESTINATION ${CMAKE_INSTALL_DATADIR}/tenure/python FILES_MATCHING
+    PATTERN "*.py" PATTERN "*.pyi" PATTERN py.typed PATTERN __pycache__ EXCLUDE)
 
 # The manual, because messages name its pages.
 install(FILES LICENSE README.md CHANGELOG.md SECURITY.md ARCHITECTURE.md CONTRIBUTING.md

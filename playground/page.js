@@ -7,6 +7,7 @@
 
 const STEP_MS = 1700; // time per step during autoplay, at normal speed
 const HISTORY_MAX = 200; // number of steps in the history list
+const KEPT = "tenure playground"; // the key of the run in the tab's storage
 
 /** The symbols in the texts of rules. */
 const TERMS = {
@@ -31,7 +32,7 @@ const OWN_RUNS = [3, 5].flatMap(nodes => [{
 /**
  * @typedef {object} Run
  * @property {Story | undefined} story with which it began
- * @property {boolean} isChanged its commands are no longer those of the story
+ * @property {string[]} told the commands of the story
  * @property {Break | undefined} weakened
  * @property {Played} whole all commands
  * @property {Played} shown the commands up to step `at`
@@ -70,6 +71,7 @@ function change(make) {
         }
         byId("error").textContent = error ?? "";
         draw();
+        keepRun();
         scheduleStep();
         byId("main").setAttribute("aria-busy", "false");
     });
@@ -108,7 +110,7 @@ async function withText(run, text, at) {
 
 /** @param {Run} run @param {string[]} commands */
 async function withCommands(run, commands) {
-    const next = await withText({...run, isChanged: true}, commands.join("\n"), Infinity);
+    const next = await withText(run, commands.join("\n"), Infinity);
     if (next.whole.error && !run.shown.error) {
         throw new Error(next.whole.error);
     }
@@ -171,12 +173,40 @@ function select(id) {
 
 // ---- Links and files
 
+/** Keeps the run for a reload. Browsers limit how often the address may change, so it stays. */
+function keepRun() {
+    const kept = run ? new URL(addressOf(run)).hash : location.hash;
+    withStorage(storage => storage.setItem(KEPT, JSON.stringify([location.hash, kept])));
+}
+
+/** The run that this tab has shown before a reload, or else the address. */
+function keptAddress() {
+    const [load] = /** @type {PerformanceNavigationTiming[]} */ (
+        performance.getEntriesByType("navigation"));
+    const [opened, kept] = JSON.parse(withStorage(storage => storage.getItem(KEPT)) ?? "[]");
+    return load?.type !== "navigate" && opened === location.hash ? kept : location.hash;
+}
+
+/**
+ * A browser's settings may forbid the storage. The page then works, but keeps nothing.
+ * @template T
+ * @param {(storage: Storage) => T} use
+ */
+function withStorage(use) {
+    try {
+        return use(sessionStorage);
+    } catch (refusal) {
+        console.warn("The run can't be kept for a reload:", refusal);
+        return undefined;
+    }
+}
+
 /**
  * Opens what the address names: a story, a weakened rule, commands and a step, each optional.
  * A story with an answer opens at its first step, and any other run at its last.
  */
-function openAddress() {
-    const words = new URLSearchParams(location.hash.slice(1));
+function openAddress(address = location.hash) {
+    const words = new URLSearchParams(address.slice(1));
     const story = [...DATA.breaks, ...DATA.stories, ...OWN_RUNS].find(
         ({name}) => name === words.get("story"));
     const weakened = DATA.breaks.find(({mutant}) => mutant === words.get("weakened"));
@@ -192,9 +222,8 @@ function openAddress() {
             return undefined;
         }
         const step = parseInt(words.get("step") ?? "") || (story?.answer ? 1 : Infinity);
-        const opened = await withText({story, weakened, isChanged: false}, text, step - 1);
-        const told = story && (await play(story.text, "")).commands;
-        return {...opened, isChanged: told?.join("\n") !== opened.whole.commands.join("\n")};
+        const told = story ? (await play(story.text, "")).commands : [];
+        return withText({story, weakened, told}, text, step - 1);
     });
     queue = queue.then(() => {
         scrollTo(0, 0);
@@ -234,6 +263,7 @@ function save() {
 function share() {
     const field = /** @type {HTMLInputElement} */ (byId("address"));
     history.replaceState(null, "", field.value);
+    keepRun();
     byId("shared").hidden = false;
     field.focus();
     field.select();
@@ -291,7 +321,7 @@ function drawJudge({whole, at, weakened}) {
 
 /** @param {Run} run */
 function drawSteps(run) {
-    const {whole: {steps, objections}, shown, at, story} = run;
+    const {whole: {steps, objections}, shown, at} = run;
     const slider = /** @type {HTMLInputElement} */ (byId("slider"));
     slider.max = String(steps.length);
     slider.value = String(at + 1);
@@ -302,13 +332,42 @@ function drawSteps(run) {
     byId("step-rule").replaceChildren(ruleLink("rule-link", steps[at].rule), " ",
         objections.some(({step}) => step === at) ?
             html("span", {class: "objected"}, "The judge objects.") : "");
-    const answer = isAtEnd(run) && !run.isChanged && objections.length === 0 && story?.answer;
-    byId("answer").replaceChildren(...answer ?
-        [html("strong", {}, "The answer. "), answer, " The judge has no objection."] : []);
     const first = Math.max(0, at + 1 - HISTORY_MAX);
     byId("history").setAttribute("start", String(first + 1));
     byId("history").replaceChildren(...steps.slice(first, at + 1).map(({sentence}, i) => html("li",
         {class: objections.some(({step}) => step === first + i) ? "objected" : ""}, sentence)));
+}
+
+/**
+ * The index of the first command of the story that a run lacks; -1: it has them all.
+ * @param {string[]} told @param {Played} played
+ */
+function firstChange(told, {commands}) {
+    return told.findIndex((command, i) => command !== commands[i]);
+}
+
+/** Go back to the step at which the run has left its story. */
+function resumeStory() {
+    isPlaying = false;
+    change(async run => {
+        const changed = firstChange(run.told, run.whole);
+        const at = run.whole.steps.findIndex(({command}) => command >= changed);
+        return withText(run, run.told.join("\n"), Math.max(at - 1, 0));
+    });
+}
+
+/**
+ * The story's answer from its last step on, or advice for a run that has left the story.
+ * @param {Run} run @param {Cluster} cluster
+ */
+function drawOutcome(run, cluster) {
+    const {story, told, whole, shown} = run;
+    const answer = whole.objections.length === 0 && story?.answer;
+    byId("answer").replaceChildren(...answer && firstChange(told, shown) < 0 ?
+        [html("strong", {}, "The answer. "), answer, " The judge has no objection."] : []);
+    byId("advice").replaceChildren(...answer && isAtEnd(run) && firstChange(told, whole) >= 0 ? [
+        html("strong", {}, "You have left the story. "), `${adviceSentence(cluster)} `,
+        button("resume", "Return to the story", resumeStory)] : []);
 }
 
 /**
@@ -334,6 +393,7 @@ function draw() {
     byId("main").classList.toggle("weakened", run.weakened !== undefined);
     byId("text").textContent = run.shown.commands.join("\n");
     drawSteps(run);
+    drawOutcome(run, run.shown.cluster);
     drawJudge(run);
     drawCluster(run.shown.cluster, nextValue(run.shown.commands));
     if (focused && document.activeElement === document.body) { // the focused element was redrawn
@@ -376,8 +436,8 @@ function begin() {
     byId("speed").addEventListener("change", () => change(async run => run));
     byId("share").addEventListener("click", share);
     byId("save").addEventListener("click", save);
-    addEventListener("hashchange", openAddress);
-    openAddress();
+    addEventListener("hashchange", () => openAddress());
+    openAddress(keptAddress());
 }
 
 begin();

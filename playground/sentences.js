@@ -1,5 +1,5 @@
 "use strict";
-// Plain sentences for the judge's objections and for ballots.
+// Plain sentences for the judge's objections, for what to do next, and for ballots.
 
 /**
  * What it means that an invariant is broken.
@@ -37,6 +37,22 @@ const OBJECTIONS = {
 /** @param {Objection} objection */
 function objectionSentence({rule, text}) {
     return OBJECTIONS[rule] ?? `${text.split(/;| \(ballot/)[0]}.`;
+}
+
+/**
+ * What a learner can do to make the cluster go on.
+ * @param {Cluster} cluster
+ */
+function adviceSentence({nodes, log}) {
+    const running = nodes.filter(({state}) => state === "up");
+    if (2 * running.length <= nodes.length) {
+        return "No majority is running. Press Restart or Resume at a node, and then Play.";
+    }
+    if (log) {
+        return "Propose a value at a running node, and then press Play.";
+    }
+    return running.some(({lease}) => lease?.wanted) ? "Press Play to see how it goes on." :
+        "No running node wants the lock. Press \"Take the lock\" at one of them, and then Play.";
 }
 
 /** The notation of tn__story_ballot() and tn__story_log_ballot() in scenario_text.c. */

@@ -36,7 +36,7 @@ endif()
 # build/tests/<stem>_test is a symbolic link, and the program runs the main() of that name. A test
 # that replaces a function of the library or the system is alone. house/programs.test.py names one
 # that is missing here.
-set(tests_alone api_probes backup backup_read backup_schedule dial_names first_symbols group_threads
+set(tests_alone api_probes backup backup_read backup_schedule dial_names group_threads
     "kv(_.*)?" listener_memory log_check planner_check "renewals.*" replica_logs
     "scripted_.*" "service.*" system_state without_server)
 list(JOIN tests_alone | tests_alone)

@@ -1,14 +1,16 @@
 #!/usr/bin/env python3
 """Stores the C and C++ interface of a release, and compares the present headers with it.
 
-    tools/interface.py          compare with each tests/releases/*/interface.inc; status 1: a break
-    tools/interface.py COMMIT   write tests/releases/COMMIT/interface.inc, from git
+    tools/interface.py          compare with the last release; status 1: a break
+    tools/interface.py COMMIT   write tests/releases/COMMIT/interface.inc, from git, and delete
+                                that of the release before it
 
 An interface is a text, so it serves each architecture. It has three parts:
   - The preprocessed C headers. For a comparison both texts become libraries of empty functions.
     The fields that were appended to a struct that may grow (include/tenure/sizes.h) are cut off
     first, so abidiff may find only additions.
-  - Their macros. Each name must stay, and each constant must keep its value.
+  - Their macros. Each name must stay, and each constant must keep its value. The texts in a list,
+    such as those of the errors, may change.
   - The public declarations of the C++ headers (interface_cxx.py). Each must stay as it is.
 """
 import functools
@@ -31,7 +33,18 @@ CXX = re.compile(r"^// C\+\+: (.*)\n", re.MULTILINE)
 # These constants change with each release.
 VERSION_NUMBER = re.compile(r"TN_VERSION_\w+|TN_FEATURE_LEVEL")
 # Only the library allocates these structs, so they may grow at their ends without an id.
-ALLOCATED = {"tn_pair", "tn_holder", "tn_list"}
+ALLOCATED = {"tn_pair", "tn_holder", "tn_list", "tn_result"}
+# What the present version removes on purpose from the last release. Empty this after a release.
+REMOVED: set[str] = {
+    "tn_group_truncate", "TN_READ_QUORUM",
+    "tn_log_level", "TN_LOG_ERROR", "TN_LOG_WARNING", "TN_LOG_INFO", "TN_LOG_DEBUG",
+    "quarantine_ns", "former_quarantine_ns", "quarantine_end", "quarantined",
+    "reserved", "reserved_end", "reserved_last",
+    # Macros that only the headers have used. TN_SIZED stays, but is recorded with another value.
+    "TN_FORMER_GROUP_OPTIONS", "TN_LEASE_COUNTER_ROWS", "TN_FIRST_SYMBOLS", "TN_SIZES_PASSED",
+    "TN_SIZED",
+    "TN_IF_MISSING",  # it has another value, and the library accepts the former one
+}
 
 
 def output_of(*command: str | pathlib.Path) -> str:
@@ -47,12 +60,18 @@ def interface_of(include: pathlib.Path) -> str:
         headers.write_text("".join(f"#include <tenure/{path.name}>\n"
                                    for path in sorted(include.glob("tenure/*.h"))))
         command = ("gcc", "-E", "-P", "-nostdinc", f"-I{empty}", f"-I{include}",
-                   "-DTN_FIRST_SYMBOLS", "-DTENURE_EXPORT_H", "-DTN_EXPORT=", "-DTN_EXTENSION=")
+                   "-DTENURE_EXPORT_H", "-DTN_EXPORT=", "-DTN_EXTENSION=")
         text = output_of(*command, headers)
         macros = sorted(macro[0] for macro in MACRO.finditer(output_of(*command, "-dM", headers)))
     cxx = [f"// C++: {declaration}\n" for path in sorted(include.glob("tenure/*.hpp"))
            for declaration in interface_cxx.declarations_of(path.read_text())]
     return "".join([*(f"#include <{name}>\n" for name in STANDARD), text, *macros, *cxx])
+
+
+def last_record() -> pathlib.Path:
+    """Only the last release has one."""
+    (path,) = ROOT.glob("tests/releases/*/interface.inc")
+    return path
 
 
 def store(commit: str) -> None:
@@ -62,6 +81,7 @@ def store(commit: str) -> None:
         text = interface_of(pathlib.Path(folder, "include"))
     target = ROOT / "tests/releases" / commit / "interface.inc"
     target.parent.mkdir(parents=True, exist_ok=True)
+    last_record().unlink()
     target.write_text(f"/* Written by `tools/interface.py {commit}`. Never change it. */\n{text}")
 
 
@@ -96,12 +116,35 @@ def without_growth(then: str, now: str) -> tuple[str, str]:
     return STRUCT.sub(cut, now), "".join(assertions)
 
 
+def without_used_reserve(then: str, now: str) -> str:
+    """`now` without the flags that have taken the first bytes of `bool reserved[N]`. Only a struct
+    that may grow qualifies, because the library refuses it unless those bytes are zero."""
+    former = dict(STRUCT.findall(then))
+    growing = {name for _, name in SIZE.findall(then)}
+
+    def restore(struct: re.Match[str]) -> str:
+        name, body = struct.groups()
+        reserve = re.search(r"((?:bool\s+\w+;\s*)*)bool reserved\[(\d+)\];", body)
+        if name not in growing or reserve is None:
+            return struct[0]
+        flags = fields_of(reserve[1])
+        kept = [flag for flag in flags if flag in fields_of(former[name])]
+        if flags[:len(kept)] != kept:
+            return struct[0]
+        count = int(reserve[2]) + len(flags) - len(kept)
+        return struct[0].replace(
+            reserve[0], "".join(f"bool {flag}; " for flag in kept) + f"bool reserved[{count}];")
+
+    return STRUCT.sub(restore, now)
+
+
 @functools.cache
 def library_of(text: str, folder: pathlib.Path) -> pathlib.Path:
     """A library with each function, and with a variable of each type."""
     stem = pathlib.Path(tempfile.mkdtemp(dir=folder), "interface")
     source, declared, library = (stem.with_suffix(suffix) for suffix in (".c", ".aux", ".so"))
     text = re.sub(r"\w+_KINDS_END,", "", text)  # these constants change with each new kind
+    text = text.replace("static inline ", "")  # abidiff sees only exported functions
     source.write_text(text)
     output_of("gcc", "-fsyntax-only", "-aux-info", declared, source)
     functions = re.findall(r":NC \*/ extern (.*);", declared.read_text())
@@ -135,6 +178,15 @@ def broken_macros(then: str, now: str) -> tuple[list[str], str]:
     return lost, "".join(assertions)
 
 
+def without_removed(text: str) -> str:
+    """An interface without the macros, functions, constants and second names in REMOVED."""
+    if not REMOVED:
+        return text
+    names = "|".join(REMOVED)
+    text = re.sub(rf"(?m)^(#define ({names})\b|.* ({names})\(.*\);$| *({names}) = ).*\n", "", text)
+    return re.sub(rf"union \{{([^;{{}}]*;)(\s*\w+ ({names})(\[\w+\])?;)?\s*\}};", r"\1", text)
+
+
 def breaks(then: str, now: str, folder: pathlib.Path) -> list[str]:
     """The incompatibilities of the interface `now` with `then`. `folder` is for temporary files."""
     present = {name: fields_of(body) for name, body in STRUCT.findall(now)}
@@ -147,17 +199,11 @@ def breaks(then: str, now: str, folder: pathlib.Path) -> list[str]:
     found += [f"the C++ declaration is lost: {declaration}"
               for declaration in sorted(set(CXX.findall(then)) - set(CXX.findall(now)))]
     lost, constants = broken_macros(then, now)
-    shortened, layouts = without_growth(then, now)
+    shortened, layouts = without_growth(then, without_used_reserve(then, now))
     libraries = [str(library_of(text, folder)) for text in (then, shortened)]
     return (found + lost +
             complaint_of(["gcc", "-fsyntax-only", "-xc", "-"], now + constants + layouts) +
             complaint_of(["abidiff", "--no-default-suppression", "--no-added-syms", *libraries]))
-
-
-def releases() -> dict[str, str]:
-    """The stored interfaces, by commit."""
-    return {path.parent.name: path.read_text()
-            for path in sorted(ROOT.glob("tests/releases/*/interface.inc"))}
 
 
 def main() -> int:
@@ -167,11 +213,11 @@ def main() -> int:
     if len(sys.argv) == 2:
         store(sys.argv[1])
         return 0
-    now = interface_of(ROOT / "include")
+    record = last_record()
+    then, now = without_removed(record.read_text()), interface_of(ROOT / "include")
     with tempfile.TemporaryDirectory() as folder:
-        found = [f"{commit}: {text}" for commit, then in releases().items()
-                 for text in breaks(then, now, pathlib.Path(folder))]
-    print("\n".join(found) or f"compatible with {', '.join(releases())}")
+        found = breaks(then, now, pathlib.Path(folder))
+    print("\n".join(found) or f"compatible with {record.parent.name}")
     return 1 if found else 0
 
 

@@ -42,7 +42,6 @@ STEPS = {
     "second-system": "tests/install/second_system.sh",
     "subproject": "make subproject",
     "upgrade": "make upgrade",
-    "upgrade-from-afc5a8d9": "make upgrade OLD=afc5a8d9",
     "patroni": "make patroni",
     "kubernetes": "make kubernetes",
     "patroni-witness": "make patroni WITNESS=1",

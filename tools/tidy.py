@@ -98,7 +98,7 @@ OUTSIDE = {
     "server/backup": SYSTEM_HEADERS | {"openssl/"},
     "server/api": SYSTEM_HEADERS | {"uv.h", "openssl/", "jansson.h", "nghttp2/", "xxhash.h",
                                     "zlib.h", "crypt.h"},
-    "client": SYSTEM_HEADERS | {"openssl/", "jansson.h"},
+    "client": SYSTEM_HEADERS | {"openssl/", "jansson.h", "sys/queue.h"},
     "sim/check": VALUE_HEADERS | {"errno.h", "math.h", "pthread.h", "sched.h", "stdatomic.h",
                                   "inttypes.h", "stdlib.h", "sys/mman.h", "time.h", "unistd.h",
                                   "xxhash.h"},
@@ -146,7 +146,7 @@ ALLOWED_UNDEFINED = re.compile(
 
 # ---- rules of the lease protocol: each is named where it is kept and where it is tested
 
-LEASE_RULES = """P1 P2 P3 P4 P5 P6 A1 A2 A3 A4 L1 H1 H2 H3 T1 T2 T3 F1 F2 F3 F4 M1""".split()
+LEASE_RULES = """P1 P2 P3 P4 P5 P6 A1 A2 A3 A4 L1 H1 H2 H3 T1 T2 T3 F1 F2 F3 F4 F5 M1""".split()
 
 CODE_SUFFIXES = {".c", ".h", ".py", ".sh", ".cmake"}
 CODE_NAMES = {"CMakeLists.txt", "Makefile"}
@@ -552,7 +552,8 @@ def check_private_names(tree):
     """TN_EXPORT belongs to include/tenure; no shared name lacks its prefix."""
     for path in tree.below("src"):
         for number, line in tree.bare_lines(path):
-            if re.search(r"\bTN_EXPORT\b", line):
+            # The header's tn_version() is inline, so its symbol needs declarations of its own.
+            if re.search(r"\bTN_EXPORT\b", line) and not str(path).endswith("/version_symbol.c"):
                 yield path, number, "what is exported is declared in include/tenure, only there"
     for path in tree.below("include", suffixes=(".h",)):
         for number, line in tree.bare_lines(path):

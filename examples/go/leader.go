@@ -27,7 +27,7 @@ func lead(client *clientv3.Client, name string) error {
 	defer session.Close()
 
 	ctx := clientv3.WithRequireLeader(context.Background())
-	election := concurrency.NewElection(session, "/app/election")
+	election := concurrency.NewElection(session, "/locks/app/election")
 	if err := election.Campaign(ctx, name); err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ func lock(client *clientv3.Client) (*concurrency.Session, *concurrency.Mutex, er
 	if err != nil {
 		return nil, nil, err
 	}
-	mutex := concurrency.NewMutex(session, "/app/report-lock")
+	mutex := concurrency.NewMutex(session, "/locks/app/report")
 	if err := mutex.Lock(clientv3.WithRequireLeader(context.Background())); err != nil {
 		session.Close()
 		return nil, nil, err

@@ -4,7 +4,7 @@ import java.io.IOException;
 final class Leader {
     public static void main(String[] arguments) throws Exception {
         while (true) {
-            Lock lock = Lock.acquire("/app/election", 3);
+            Lock lock = Lock.acquire("/locks/app/election", 3);
             System.out.println("leading, token " + lock.token);
             try {
                 while (true) {

@@ -1,7 +1,7 @@
 /** java Report TEXT: takes a lock, works, and saves the text unless the lock is lost. */
 final class Report {
     public static void main(String[] arguments) throws Exception {
-        try (Lock lock = Lock.acquire("/app/report-lock", 10)) {
+        try (Lock lock = Lock.acquire("/locks/app/report", 10)) {
             lock.renew(2000);
             System.out.println("locked, token " + lock.token);
             Thread.sleep(2000); // the work

@@ -3,7 +3,7 @@ import {setTimeout as sleep} from "node:timers/promises";
 import {Lock} from "./tenure.mjs";
 
 for (;;) {
-    const lock = await Lock.acquire("/app/election", 3);
+    const lock = await Lock.acquire("/locks/app/election", 3);
     console.log(`leading, token ${lock.token}`);
     try {
         for (;;) {

@@ -2,7 +2,7 @@
 import {setTimeout as sleep} from "node:timers/promises";
 import {Lock} from "./tenure.mjs";
 
-const lock = await Lock.acquire("/app/report-lock", 10);
+const lock = await Lock.acquire("/locks/app/report", 10);
 try {
     await lock.renew(2000);
     console.log(`locked, token ${lock.token}`);

@@ -91,6 +91,7 @@ class Client:
             except OSError as error:
                 status, text = "retry", str(error)
             if status == "error":
+                self.close()  # the member closes it after a line that is no request
                 raise Refused(text)
             if status == "unknown":
                 raise Unknown(text)

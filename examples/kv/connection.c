@@ -20,7 +20,7 @@ static bool set_timeout(int socket, int option, time_t seconds)
     return setsockopt(socket, SOL_SOCKET, option, &timeout, sizeof(timeout)) == 0;
 }
 
-/* A bad line is read to its end, too, so that its rest does not count as a request. */
+/* A bad line is read to its end, too, so that its sender gets to read the error. */
 static enum line_status read_line(FILE *stream, char line[LINE_BYTES_MAX],
                                   const atomic_bool *is_closing)
 {
@@ -63,17 +63,21 @@ void connection_serve(FILE *stream, struct shard shards[SHARDS_COUNT],
     }
     char request[LINE_BYTES_MAX];
     char answer[ANSWER_BYTES_MAX];
+    /* Any web page can make a browser send an HTTP request to this port, with commands in its body.
+     * So the first line that is no request ends the connection. */
+    bool is_request = false;
     do {
         switch (read_line(stream, request, is_closing)) {
         case LINE_GOOD:
-            request_serve(shards, request, answer);
+            is_request = request_serve(shards, request, answer);
             break;
         case LINE_BAD:
+            is_request = false;
             snprintf(answer, sizeof(answer), "error a line must have at most %d bytes, and no NUL",
                      LINE_BYTES_MAX);
             break;
         case LINE_NONE:
             return;
         }
-    } while (write_line(socket, answer));
+    } while (write_line(socket, answer) && is_request);
 }

@@ -9,9 +9,11 @@
 /* After this time, the client is told to try another member. */
 #define TIMEOUT_NS (3 * TN_SECOND)
 
-static void answer_error(char *answer, const char *reason)
+/* Returns false, as each function below does for a line that is no request. */
+static bool refuse(char *answer, const char *reason)
 {
     snprintf(answer, ANSWER_BYTES_MAX, "error %s", reason);
+    return false;
 }
 
 static void answer_retry(char *answer, int error)
@@ -19,11 +21,10 @@ static void answer_retry(char *answer, int error)
     snprintf(answer, ANSWER_BYTES_MAX, "retry %s", tn_strerror(error));
 }
 
-static void serve_get(struct shard *shards, const char *key, char *answer)
+static bool serve_get(struct shard *shards, const char *key, char *answer)
 {
     if (key[0] == '\0' || strchr(key, ' ') != NULL) {
-        answer_error(answer, "expected: get KEY");
-        return;
+        return refuse(answer, "expected: get KEY");
     }
     struct shard *shard = &shards[group_of_key(key)];
     struct tn_read_result result;
@@ -37,15 +38,16 @@ static void serve_get(struct shard *shards, const char *key, char *answer)
     } else {
         snprintf(answer, ANSWER_BYTES_MAX, "missing");
     }
+    return true;
 }
 
 /* An ID is "GROUP-CLIENT", because two groups can give out the same client number. */
-static void serve_register(struct shard *shards, const char *text, char *answer)
+static bool serve_register(struct shard *shards, const char *text, char *answer)
 {
     int64_t group;
     if (!parse_number(text, &group) || group < 0 || group >= SHARDS_COUNT) {
         snprintf(answer, ANSWER_BYTES_MAX, "error GROUP must be 0 to %d", SHARDS_COUNT - 1);
-        return;
+        return false;
     }
     const struct tn_propose_options options = {.register_client = 1, .timeout_ns = TIMEOUT_NS};
     struct tn_proposal_result result;
@@ -55,6 +57,7 @@ static void serve_register(struct shard *shards, const char *text, char *answer)
     } else {
         snprintf(answer, ANSWER_BYTES_MAX, "ok %" PRId64 "-%" PRIu64, group, result.slot);
     }
+    return true;
 }
 
 /* Returns false unless `id` is an ID of this group. */
@@ -86,7 +89,7 @@ static void propose(struct shard *shard, const char *command, uint64_t client, u
     }
 }
 
-static void serve_once(struct shard *shards, const char *text, char *answer)
+static bool serve_once(struct shard *shards, const char *text, char *answer)
 {
     char id[LINE_BYTES_MAX];
     char sequence_text[LINE_BYTES_MAX];
@@ -96,35 +99,35 @@ static void serve_once(struct shard *shards, const char *text, char *answer)
     /* A command that no version can parse would halt the group at all members. */
     struct command command;
     if (!command_parse(text, &command)) {
-        answer_error(answer, "COMMAND must be: put KEY VALUE, add KEY NUMBER, or delete KEY");
-        return;
+        return refuse(answer, "COMMAND must be: put KEY VALUE, add KEY NUMBER, or delete KEY");
     }
     int64_t sequence;
     if (!parse_number(sequence_text, &sequence) || sequence < 1) {
-        answer_error(answer, "SEQUENCE must be a number from 1 on");
-        return;
+        return refuse(answer, "SEQUENCE must be a number from 1 on");
     }
     uint32_t group = group_of_key(command.key);
     int64_t client;
     if (!parse_id(id, group, &client)) {
         snprintf(answer, ANSWER_BYTES_MAX, "error this key needs an ID from: register %u", group);
-        return;
+        return false;
     }
     propose(&shards[group], text, (uint64_t)client, (uint64_t)sequence, answer);
+    return true;
 }
 
-void request_serve(struct shard shards[SHARDS_COUNT], const char *request,
+bool request_serve(struct shard shards[SHARDS_COUNT], const char *request,
                    char answer[ANSWER_BYTES_MAX])
 {
     char verb[LINE_BYTES_MAX];
     const char *rest = split_word(request, verb);
     if (strcmp(verb, "get") == 0) {
-        serve_get(shards, rest, answer);
-    } else if (strcmp(verb, "register") == 0) {
-        serve_register(shards, rest, answer);
-    } else if (strcmp(verb, "once") == 0) {
-        serve_once(shards, rest, answer);
-    } else {
-        answer_error(answer, "a request must begin with get, register or once");
+        return serve_get(shards, rest, answer);
     }
+    if (strcmp(verb, "register") == 0) {
+        return serve_register(shards, rest, answer);
+    }
+    if (strcmp(verb, "once") == 0) {
+        return serve_once(shards, rest, answer);
+    }
+    return refuse(answer, "a request must begin with get, register or once");
 }

@@ -13,6 +13,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "import.h"
@@ -47,11 +48,7 @@ static int fail(int status, const char *reason)
 static int run_group(struct database *db)
 {
     struct tn_state_machine machine = database_machine(db);
-    struct tn_group_options options = {
-        .machines = &machine,
-        .machines_count = 1,
-        .wait_for_machines = 1, /* halt at another machine's value, rather than skip it */
-    };
+    struct tn_group_options options = {.machines = &machine, .machines_count = 1};
     struct client client = {.db = db};
     char why[512];
     if (tn_group_open(node, &options, &client.group, why, sizeof(why)) != TN_OK) {
@@ -92,6 +89,7 @@ static int restore_and_run(struct tn_node_options *options, const char *backup)
 
 int main(int argc, char **argv)
 {
+    (void)umask(077); /* else SQLite lets all users read its files */
     int code = sandbox_init_process();
     if (code != SQLITE_OK) {
         return fail(STATUS_NOT_STARTED, sqlite3_errstr(code));

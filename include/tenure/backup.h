@@ -32,8 +32,8 @@ extern "C" {
  * first waits while it sends them to a member or to another backup. `timeout_ns` limits the wait
  * for the state, not the copying; 0: 10 s.
  *
- * Errors: TN_ERROR_NOT_FOUND (a machine can't save, or is not registered here); TN_ERROR_TIMEOUT;
- * those of tn_group_read_wait(), of save() and pin_files(), and of files. */
+ * Errors: TN_ERROR_NOT_FOUND (a machine can't save); TN_ERROR_TIMEOUT; those of
+ * tn_group_read_wait(), of save() and pin_files(), and of files. */
 TN_EXPORT int tn_group_backup(struct tn_group *group, const char *path, tn_time timeout_ns,
                               uint64_t *slot, char *why, size_t why_size);
 
@@ -68,14 +68,13 @@ TN_EXPORT int tn_backup_from_files(const char *path, uint32_t group, uint32_t ma
  * on all members, so each disk must hold all groups: use tn_node_group_change() to have it on some
  * members only. Fencing tokens go on rising if the date is right. The log goes on 2^36 slots after
  * the backup, so ids and leader versions that the old cluster has given out since are not used
- * again. Two clusters from the same backup do use the same leader versions, and below feature level
- * 6 the same ids.
+ * again. Two clusters from the same backup do use the same leader versions.
  *
  * Errors: TN_ERROR_NOT_EMPTY (the directory has a member's data, which stays as it is. This is
  * checked before a backup is read, so a program that restores at each start goes on);
  * TN_ERROR_LOCKED (a starting node or another restore uses the directory); TN_ERROR_DAMAGED;
- * TN_ERROR_VERSION; TN_ERROR_INVALID; TN_ERROR_FULL (too few slots or fencing tokens are left);
- * those of files. */
+ * TN_ERROR_VERSION; TN_ERROR_INVALID (also if the date is not from 2021 to 2074: set the clock);
+ * TN_ERROR_FULL (too few slots or fencing tokens are left); those of files. */
 TN_EXPORT int tn_backup_restore(const char *const *paths, uint32_t paths_count,
                                 const char *data_dir, const char *name, const char *cluster,
                                 char *why, size_t why_size);

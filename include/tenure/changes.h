@@ -54,8 +54,8 @@ TN_EXPORT int tn_node_member_remove_why(struct tn_node *node, const char *name, 
  *   TN_ERROR_NOT_FOUND, TN_ERROR_NO_QUORUM, and the others of the functions that begin a change */
 
 /* Cancel the pending change of a member. A member that is leaving stays, if it still votes and no
- * new member has its name. It also stays in each group in which it still votes. That needs feature
- * level 4, or the error is TN_ERROR_VERSION. A learner that waits for its vote is removed. */
+ * new member has its name. It also stays in each group in which it still votes. A learner that
+ * waits for its vote is removed. */
 TN_EXPORT int tn_node_member_cancel(struct tn_node *node, const char *name, tn_time timeout_ns,
                                     char *why, size_t why_size);
 

@@ -24,18 +24,24 @@
  * Each lock, registration and watch has a thread, which blocks signals. Do not use pthread_cancel()
  * on a thread in a call.
  *
- * Child processes. A child of fork() may open its own client. With its parent's objects, calls
- * return TN_ERROR_CLOSED, no lock is held, no registration is active, and a close or a cancel does
- * nothing. All descriptors are closed by exec(). fork() waits for threads that the library has in
- * OpenSSL, but never for the network.
+ * Child processes. A child may open its own client. With its parent's objects, calls return
+ * TN_ERROR_CLOSED, no lock is held, no registration is active, and a close or a cancel does
+ * nothing. This also holds after _Fork() or clone(), and if the child has its parent's process id.
+ * A child of fork() closes its parent's connections, so servers notice the parent's end. All
+ * descriptors are closed by exec(). fork() waits for threads that the library has in OpenSSL, but
+ * never for the network. If a child is to use TLS, none of the program's own calls of OpenSSL may
+ * run meanwhile.
  *
- * The end of the process. The library works until the process is gone, also in handlers of
- * atexit(). A program may call exit() with open objects, and dlclose() does not unload the library.
+ * The end of the process. A program may call exit() with open objects, and dlclose() does not
+ * unload the library. It works until the process is gone, also in handlers of atexit(), unless
+ * OpenSSL shuts down.
  *
  * OpenSSL. The library turns off OpenSSL's cleanup at exit(), which only the first use of OpenSSL
- * in a process can do. So a program that uses OpenSSL itself, or through another library, begins
- * with OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL), and never calls OPENSSL_cleanup(). If a
- * child is to use TLS, none of the program's own calls of OpenSSL may run during the fork().
+ * in a process can do. If the program or another library has come first, the cleanup runs. If any
+ * client has TLS, it first waits until the library's threads have left OpenSSL, for at most 5 s.
+ * From then on calls return TN_ERROR_CLOSED, no lock is held, and no registration is active. Locks
+ * and keys stay until they expire. To close them in a late handler or destructor, begin the program
+ * with OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL).
  *
  * The library prints nothing, reads no terminal, installs no signal handler, and raises no
  * SIGPIPE. */
@@ -50,8 +56,10 @@
 extern "C" {
 #endif
 
+struct tn_call;
 struct tn_client;
 struct tn_lock;
+struct tn_queue;
 struct tn_registration;
 struct tn_watch;
 
@@ -65,12 +73,15 @@ struct tn_watch;
  * TENURE_PASSWORD_FILE.
  *   endpoints          client ports of the members, with commas; at most 16 [127.0.0.1:2379]
  *   timeout            for one try of all endpoints, which share this time [5s]
- *   ca, cert, key      PEM files, which turn TLS on. Changed files are used for new connections.
- *                      While they can't be loaded, the client warns once and keeps the former ones
+ *   ca, cert, key      PEM files, which turn TLS on. Without `key`, `cert` has the key, too.
+ *                      Changed files are used for new connections. While they can't be loaded, the
+ *                      client warns once and keeps the former ones
  *   cluster-key-file   be root, by a certificate from this key
  *                      [on a member, without ca and cert: /etc/tenure/cluster.key]
  *   user               NAME:PASSWORD, or NAME with password-file
  *   password-file      its first line is the password
+ *   isolated           take no setting from a variable, or from this machine's cluster key.
+ *                      Without `ca`, TLS still trusts the system's authorities
  *
  * `on_warning` (may be NULL) gets one line of text about a fault that ends no call, such as a
  * retry. It runs on the thread of a call or of the library, and on several at once. It must return
@@ -87,6 +98,9 @@ TN_EXPORT int tn_client_open(const char *const *options,
  * their closes still work. To cancel only some calls, give them a client of their own.
  * A signal handler may call this function. NULL does nothing. */
 TN_EXPORT void tn_client_cancel(struct tn_client *client);
+
+/* Close the connections that are idle now. Calls, locks, registrations and watches go on. */
+TN_EXPORT void tn_client_disconnect(struct tn_client *client);
 
 /* Close the client. Its open locks, registrations and watches keep working, and the last of their
  * closes frees it. NULL does nothing. */
@@ -108,11 +122,16 @@ TN_EXPORT tn_time tn_client_now(void);
  *   limit=N            a durable lock for at most N holders
  *   ttl=DURATION       others get the lock this long after its last renewal
  *   margin=DURATION    the time that your work needs to stop [a quarter of the lease time]
+ *   until-deadline     hold and renew the lock during its margin, too. tn_lock_fd() still becomes
+ *                      readable when only the margin is left for the first time, and stays so.
+ *                      From then on, wait for the deadline of tn_lock_held()
  *   label=TEXT         shown by `tenure who`
  *   table=NAME, priority=N   only for locks that are not durable
  *
- * A lock needs one thread and three descriptors, and a fourth during a failover. So a process can
- * hold 200 locks under the usual limit of 1024 open files (ulimit -n).
+ * A held lock keeps one thread and one descriptor, and tn_lock_fd() may add a second. A renewal
+ * borrows one of the client's connections. During a failover a lock needs up to four descriptors,
+ * or five with `until-deadline` and tn_lock_fd(). So 200 locks outlast one under the usual limit of
+ * 1024 open files (ulimit -n).
  *
  * Errors: TN_ERROR_HELD (another client had the lock all the time), TN_ERROR_CONFLICT (its holders
  * use another limit). */
@@ -120,13 +139,15 @@ TN_EXPORT int tn_client_lock(struct tn_client *client, const char *name, const c
                              tn_time timeout_ns, struct tn_lock **lock, char *why, size_t why_size);
 
 /* May the work under the lock go on? This sends no request. The result becomes false, and stays so,
- * when the lock is lost, or when only its margin is left. In both cases the function sets:
+ * when the lock is lost or ended, or when only its margin is left (with `until-deadline`: at its
+ * deadline). Whatever the result is, the function sets:
  *   `token`      (may be NULL) the fencing token, which never changes
  *   `deadline`   (may be NULL) when the work must have stopped; 0 if the lock is lost */
 TN_EXPORT bool tn_lock_held(struct tn_lock *lock, uint64_t *token, tn_time *deadline);
 
 /* A descriptor for poll(), which is readable from the moment when tn_lock_held() is false. Do not
- * read or close it. Remove it from your event loop before tn_lock_close(). */
+ * read or close it. Remove it from your event loop before tn_lock_close(). The first call makes it.
+ * -1: the process has no free descriptor. Stop the work then, or call again. */
 TN_EXPORT int tn_lock_fd(const struct tn_lock *lock);
 
 /* Release the lock, and free it, whatever the result is. Stop the work first. This takes at most
@@ -135,6 +156,18 @@ TN_EXPORT int tn_lock_fd(const struct tn_lock *lock);
  * Errors: TN_ERROR_NOT_OWNER (the lock was no longer held, and `why` has the cause),
  * TN_ERROR_UNKNOWN (no member has confirmed the release, so the lock may stay until it expires). */
 TN_EXPORT int tn_lock_close(struct tn_lock *lock, char *why, size_t why_size);
+
+/* One grant of a durable lock, as a plain value for guarded writes. It may be copied, also to
+ * another process, and may outlive its lock. It never counts for a later grant. */
+struct tn_guard {
+    int64_t token;
+    int64_t lease;
+    char key[1088]; /* the holder's key in the store, followed by a zero byte */
+};
+
+/* Errors: TN_ERROR_INVALID (the lock is not durable). */
+TN_EXPORT int tn_lock_guard(const struct tn_lock *lock, struct tn_guard *guard, char *why,
+                            size_t why_size);
 
 /* A holder of a lock. Only the library allocates this struct, and a later release may append
  * fields. */
@@ -171,9 +204,10 @@ struct tn_pair {
     int64_t revision; /* of the key's last change */
 };
 
-/* Values of `if_revision`, in addition to the revision of a pair. */
-#define TN_IF_ANY (-1)  /* no condition */
-#define TN_IF_MISSING 0 /* the key does not exist */
+/* Values of `if_revision`, in addition to the revision of a pair. A missing key has the revision 0,
+ * so an `if_revision` of 0 means TN_IF_MISSING. */
+#define TN_IF_ANY (-1)     /* no condition */
+#define TN_IF_MISSING (-2) /* the key does not exist */
 
 /* Read a key, linearizably. Free `*pair` with free(). Errors: TN_ERROR_NOT_FOUND. */
 TN_EXPORT int tn_client_get(struct tn_client *client, const char *key, tn_time timeout_ns,
@@ -213,14 +247,16 @@ struct tn_write {
     const char *key;
     const void *value;
     size_t value_bytes;
-    int64_t revision; /* with `is_conditional`: what the key must have, or TN_IF_MISSING */
-    bool is_conditional;
-    bool is_delete; /* delete the key, if it exists */
+    int64_t revision;    /* not 0: the condition, as `if_revision` of tn_client_put() */
+    bool is_conditional; /* a `revision` of 0 is a condition, too: the key does not exist */
+    bool is_delete;      /* delete the key, if it exists */
     /* The store deletes the key when the guard is released, or expires. Each later put of the key
      * must repeat this, or the key stays for ever. */
     bool ends_with_guard;
-    bool reserved[5];
-    tn_time ttl_ns; /* not 0: the store deletes the key after this time */
+    bool is_prefix; /* with `is_delete` and no condition: delete all keys that begin with `key` */
+    bool reserved[4];
+    tn_time ttl_ns;   /* not 0: the store deletes the key after this time */
+    size_t key_bytes; /* not 0: the length of `key`, which may then have any bytes */
 };
 
 /* Make all `count` changes at one revision, or none. `revision` (may be NULL) gets that revision.
@@ -255,6 +291,9 @@ TN_SIZED int tn_client_write(struct tn_client *client, const struct tn_write *wr
  * another lease is a successor's, and is left alone for as long as it exists. The registration
  * warns once when trouble begins, and once when it is over.
  *
+ * A second registration of a key by the same client replaces the first, which is then not active,
+ * and refuses updates. Its close leaves the key alone.
+ *
  * `options` (may be NULL) is a list as for tn_client_open(). No variable sets them.
  *   ttl=DURATION       of the lease, up to 24h; rounded up to whole seconds and to the server's
  *                      minimum [10s]
@@ -270,7 +309,10 @@ TN_EXPORT int tn_client_register(struct tn_client *client, const char *key, cons
 /* Change the value, which is copied. This does not wait: the registration's thread writes the value
  * at once, or as soon as it can, but never over a successor's key.
  *
- * Errors: TN_ERROR_INVALID, TN_ERROR_TOO_LARGE, TN_ERROR_NO_MEMORY. The former value then stays. */
+ * Errors: TN_ERROR_INVALID, TN_ERROR_TOO_LARGE, TN_ERROR_NO_MEMORY, TN_ERROR_CLOSED (the
+ * registration has ended, or was replaced). The former value then stays. TN_CALL_UPDATE also ends
+ * with TN_ERROR_UNKNOWN if its attempt fails, is late, or is cancelled. The new value is then
+ * kept. */
 TN_EXPORT int tn_registration_update(struct tn_registration *registration, const void *value,
                                      size_t value_bytes, char *why, size_t why_size);
 
@@ -322,10 +364,14 @@ TN_EXPORT int tn_client_watch(struct tn_client *client, const char *key, bool is
 /* Wait at most `timeout_ns` for the next event. 0 does not wait. `*event` is valid until the next
  * tn_watch_next() or tn_watch_close(). The watch goes on after two errors, and repeats any other:
  *   TN_ERROR_TIMEOUT     there is no event yet
- *   TN_ERROR_COMPACTED   the next changes are no longer stored, or the store has gone back. If you
- *                        go on, the watch lists the keys anew, from TN_WATCH_LIST_BEGIN on */
+ *   TN_ERROR_COMPACTED   the next changes are no longer stored, the store has gone back, or another
+ *                        cluster answers. If you go on, the watch lists the keys anew, from
+ *                        TN_WATCH_LIST_BEGIN on */
 TN_EXPORT int tn_watch_next(struct tn_watch *watch, tn_time timeout_ns,
                             const struct tn_watch_event **event, char *why, size_t why_size);
+
+/* The name of the last error of tn_watch_next(), as `code` of struct tn_result. */
+TN_EXPORT const char *tn_watch_code(const struct tn_watch *watch);
 
 /* A descriptor for poll(), which is readable while tn_watch_next() would not wait. Do not read or
  * close it. */
@@ -336,12 +382,129 @@ TN_EXPORT int tn_watch_fd(const struct tn_watch *watch);
  * complete. Unread events delay the checks. This sends no request, and any thread may call it. */
 TN_EXPORT bool tn_watch_in_touch(const struct tn_watch *watch);
 
+/* End the watch: its present and later tn_watch_next() return TN_ERROR_CANCELLED, and its
+ * descriptor becomes readable. Any thread or a signal handler may call this. NULL does nothing. */
+TN_EXPORT void tn_watch_cancel(struct tn_watch *watch);
+
 /* End the watch, and free it. NULL does nothing. */
 TN_EXPORT void tn_watch_close(struct tn_watch *watch);
 
+/* ---- Calls that do not block ----------------------------------------------------------------- */
+
+/* A queue has the calls that have ended. Calls of any number of clients may share it, and any
+ * thread may use it. In a child of fork() it is empty, its descriptor is -1, and none of the
+ * parent's calls has a result. Errors: TN_ERROR_NO_MEMORY. */
+TN_EXPORT int tn_queue_open(struct tn_queue **queue, char *why, size_t why_size);
+
+/* A descriptor for poll(), which is readable while the queue has a call or a warning. Do not read
+ * or close it. */
+TN_EXPORT int tn_queue_fd(const struct tn_queue *queue);
+
+/* Remove the call that has ended first, and return it. NULL: there is none. This does not wait. */
+TN_EXPORT struct tn_call *tn_queue_next(struct tn_queue *queue);
+
+/* As tn_client_open(), but the warnings go into `queue`. The library then never calls the program.
+ * The queue keeps 64 warnings, and counts further ones in a last one. */
+TN_EXPORT int tn_client_open_queued(const char *const *options, struct tn_queue *queue,
+                                    struct tn_client **client, char *why, size_t why_size);
+
+/* Remove the oldest warning, and copy it to `text`. False: there is none. */
+TN_EXPORT bool tn_queue_warning(struct tn_queue *queue, char *text, size_t text_size);
+
+/* Close the queue. Its calls and clients go on, and must still be closed. NULL does nothing. */
+TN_EXPORT void tn_queue_close(struct tn_queue *queue);
+
+/* Each kind has the promises and errors of the function that is named. It reads these fields,
+ * `timeout_ns` and `data`, and refuses the others. */
+enum tn_call_kind {
+    TN_CALL_GET = 1,  /* tn_client_get(): key */
+    TN_CALL_LIST,     /* tn_client_list(): key as the prefix, limit */
+    TN_CALL_WRITE,    /* tn_client_write(): writes, count, guard */
+    TN_CALL_WATCH,    /* tn_client_watch(): key, is_prefix, revision */
+    TN_CALL_HOLDER,   /* tn_client_holder(): key as the name, the option table=NAME */
+    TN_CALL_LOCK,     /* tn_client_lock(): key as the name, options, outer, count */
+    TN_CALL_RELEASE,  /* tn_lock_close(), but the lock is not freed: lock */
+    TN_CALL_REGISTER, /* tn_client_register(): key, value, options */
+    TN_CALL_UPDATE,   /* tn_registration_update(), and wait for one attempt: registration, value */
+    TN_CALL_UNREGISTER, /* tn_registration_close(), but it is not freed: registration */
+};
+
+/* What a call is to do. Begin with zeros. */
+struct tn_operation {
+    enum tn_call_kind kind;
+    bool is_prefix;
+    bool reserved[3];
+    tn_time timeout_ns;
+    const char *key;
+    size_t key_bytes; /* not 0: the length of `key`, which may then have any bytes */
+    const void *value;
+    size_t value_bytes;
+    const char *const *options;
+    size_t limit;
+    int64_t revision;
+    const struct tn_write *writes;
+    const struct tn_guard *guard;
+    /* Locks of the same name and the other kind that the caller holds. The new lock does not wait
+     * for them, nor for those of a `tenure lock` that runs the program. One that is no longer held
+     * does not count. If one ends meanwhile, the wait goes on, and its result is
+     * TN_ERROR_NOT_OWNER. */
+    struct tn_lock *const *outer;
+    size_t count; /* of `writes` or `outer` */
+    struct tn_lock *lock;
+    struct tn_registration *registration;
+    void *data; /* for the program: it is copied to the result */
+};
+
+/* Only the library allocates this struct, and a later release may append fields. The call owns what
+ * its pointers refer to. To take an object, copy its pointer, and set the field to NULL. */
+struct tn_result {
+    int error;
+    const char *why;  /* the reason of an error; else empty */
+    const char *code; /* its name, such as "forbidden" (docs/reference/api.md); may be empty */
+    void *data;       /* of the operation */
+    int64_t revision; /* WRITE: of the store after it */
+    int64_t deleted;  /* WRITE: the number of keys that it has deleted */
+    size_t conflict;  /* WRITE with TN_ERROR_CONFLICT: the index of the change that has failed */
+    struct tn_pair *pair;
+    struct tn_list *list;
+    struct tn_holder *holder;
+    struct tn_lock *lock;
+    struct tn_registration *registration;
+    struct tn_watch *watch;
+};
+
+/* Start a call, which goes into `queue` when it ends. The operation is copied with all that it
+ * points to. With a NULL queue, this thread makes the call, and the function returns when it has
+ * ended.
+ *
+ * Calls run in threads of the library, in any order, and none waits for the end of another. Beyond
+ * 64 calls at once, 100 more threads start in each second, and a time limit counts from the call's
+ * beginning. Waits for locks, releases and the ends of registrations begin at once. An idle thread
+ * ends after a second, but one stays until the client is freed. Before this function returns, the
+ * lock of a RELEASE stops counting as held, and the registration of an UPDATE has its new value.
+ *
+ * Errors: TN_ERROR_INVALID, TN_ERROR_CLOSED, TN_ERROR_NO_MEMORY, TN_ERROR_OLD_LIBRARY. There is
+ * then no call. Other errors, and those about a field's value, are in the call's result. */
+TN_SIZED int tn_client_call(struct tn_client *client, const struct tn_operation *operation,
+                            struct tn_queue *queue, struct tn_call **call, char *why,
+                            size_t why_size);
+
+/* The result, which is valid until tn_call_close(). NULL: the call has not ended. */
+TN_EXPORT struct tn_result *tn_call_result(struct tn_call *call);
+
+/* End this call soon, as tn_client_cancel() would. It still goes into its queue, and may have
+ * succeeded. RELEASE and UNREGISTER go on, and so does the write of an UPDATE. */
+TN_EXPORT void tn_call_cancel(struct tn_call *call);
+
+/* Cancel the call, remove it from its queue, and free it. This does not wait. The library releases
+ * a lock, and closes a registration or watch, that the call has got and the program has not taken.
+ * That work may outlast tn_client_close(), and may warn. Only for a call without a queue, this
+ * thread does it. NULL does nothing. */
+TN_EXPORT void tn_call_close(struct tn_call *call);
+
 /* ---- Sizes: the structs that may grow, and the functions that take them (sizes.h) ----------- */
 
-#define TN_CLIENT_STRUCTS(X) X(50, tn_write)
+#define TN_CLIENT_STRUCTS(X) X(50, tn_write) X(51, tn_operation)
 
 static const struct tn_size tn_client_sizes[] = {TN_CLIENT_STRUCTS(TN_SIZE) TN_SIZES_END};
 #define TN_SIZES tn_client_sizes
@@ -350,6 +513,10 @@ TN_SIZED_FUNCTION(int, client_write,
                    const struct tn_lock *guard, tn_time timeout_ns, int64_t *revision, char *why,
                    size_t why_size),
                   (client, writes, count, guard, timeout_ns, revision, why, why_size))
+TN_SIZED_FUNCTION(int, client_call,
+                  (struct tn_client * client, const struct tn_operation *operation,
+                   struct tn_queue *queue, struct tn_call **call, char *why, size_t why_size),
+                  (client, operation, queue, call, why, why_size))
 #undef TN_SIZES
 
 #ifdef __cplusplus

@@ -23,7 +23,7 @@ extern "C" {
     X(-9, NOT_FOUND, "there is no such name, table or member")                                     \
     X(-10, FULL, "the table of names is full")                                                     \
     X(-11, WRONG_THREAD, "this call is not allowed from this thread")                              \
-    X(-12, NO_QUORUM, "a majority of the members cannot be reached")                               \
+    X(-12, NO_QUORUM, "no majority of the members has agreed in time")                             \
     X(-13, UNKNOWN, "the outcome is not known: it may still be committed")                         \
     X(-14, EVICTED,                                                                                \
       "the group does not know this client id any more, or the client has made a later request")   \

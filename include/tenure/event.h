@@ -77,10 +77,7 @@ struct tn_record {
     /* A4: the restart wait of each table, for the next start; 0: there is no such table. After a
      * change of the durations it is the longer of the old and the new one, until that time has
      * passed once. */
-    TN_EXTENSION union {
-        tn_time restart_wait_ns[TN_TABLES_MAX];
-        tn_time quarantine_ns[TN_TABLES_MAX]; /* its former name */
-    };
+    tn_time restart_wait_ns[TN_TABLES_MAX];
     /* A4: the longest restart wait of removed tables. A new table waits as long. */
     tn_time vanished_ns;
 };
@@ -182,10 +179,7 @@ struct tn_request {
      * now. */
     tn_time not_before;
     tn_node_id members[TN_MEMBERS_MAX]; /* VOTERS: the id of the member at each place */
-    TN_EXTENSION union {
-        uint16_t turn;         /* ACQUIRE, REOPEN, RELEASE: enum tn_turn */
-        uint16_t reserved_end; /* an earlier name */
-    };
+    uint16_t turn; /* ACQUIRE, REOPEN, RELEASE: enum tn_turn */
     char name[TN_NAME_BYTES_MAX];
 };
 

@@ -19,8 +19,8 @@
  *   other errors      The value has no effect and never will have one. See
  *                     tn_proposal_error_is_final().
  *
- * Without a fault. From feature level 7 on, these promises hold under any load, and through
- * hand-overs, orderly stops and changes of members:
+ * Without a fault. These promises hold under any load, and through hand-overs, orderly stops and
+ * changes of members:
  *   - At a member that stays, no proposal or read fails or ends as unknown before its own timeout.
  *     A new one may be refused with TN_ERROR_BUSY. This ends if a process or a connection fails, if
  *     a stopping leader has not finished within TN_STOP_NS, or if the member falls so far behind
@@ -36,17 +36,14 @@
  * another member, and returns the first result again. The group keeps at most 16 MiB of results.
  * Beyond that it drops the oldest ones, and a restart can lose results, too (see `repeated`). It
  * keeps at most 65,536 ids. Beyond that it removes the id that was idle the longest, counted in
- * slots; at feature level 1 also in place of dropping results. Requests with a removed id are
- * refused with TN_ERROR_EVICTED. Then register again.
+ * slots. Requests with a removed id are refused with TN_ERROR_EVICTED. Then register again.
  *
  * Until the first client of a group registers, a program may choose ids itself, and begin with
  * request 1. The group keeps 65,536 such ids for ever, and refuses further ones with TN_ERROR_FULL.
- * This needs feature level 2. A new cluster reaches it when all founders have met. Until then, such
- * a request waits for half of its timeout, at most 5 s, and then ends with TN_ERROR_EVICTED. */
+ */
 #ifndef TENURE_GROUP_H
 #define TENURE_GROUP_H
 
-#include <tenure/former.h>
 #include <tenure/group_members.h>
 #include <tenure/log.h>
 #include <tenure/node.h>
@@ -70,7 +67,7 @@ struct tn_proposal; /* Opaque: one proposal under way. */
  * not be known here yet. Only the leader itself knows for sure: tn_group_is_leader().
  *
  * A recovery, a restore and `accept_loss` can take the log back. So that versions still rise, they
- * are then above 2^47, and no slots. That needs feature level 6. */
+ * are then above 2^47, and no slots. */
 struct tn_leader {
     tn_node_id node; /* 0: the log has had no leader yet */
     uint16_t reserved[3];
@@ -120,8 +117,8 @@ struct tn_group_options {
     /* LEASED: the lease table for the leader's election. The leader is the owner of the name
      * "log/ID". An operator can hand it over to another member. The old leader then waits for two
      * lease times before it is a candidate again. Give all members the same table, and change it
-     * only while the group is closed at all of them. From feature level 3 on, a member leads only
-     * if a majority has its table, and members that differ report it. [the node's last table] */
+     * only while the group is closed at all of them. A member leads only if a majority has its
+     * table, and members that differ report it. [the node's last table] */
     const char *lease_table;
     const struct tn_state_machine *machines; /* copied; keep `data` until the group is closed */
     uint32_t machines_count;                 /* at most TN_MACHINES_MAX */
@@ -129,11 +126,11 @@ struct tn_group_options {
      * new member votes. So a group records its window and its mode, and keeps both for ever. A
      * member with other options uses the recorded ones, and warns.
      *
-     * A group that is founded at feature level 3 records the options of one founder. An older group
-     * records them at that level, when all members have it open with the same ones. While members
-     * differ, they report who does, and the group's members do not change. Until there is a record
-     * (`log.recorded` in the status), give the same options at each opening: with another window, a
-     * member misreads earlier changes of the members, and committed values can be lost. [1024] */
+     * A new group records the options of one founder. A group without a record (`log.recorded` in
+     * the status) makes one when all members have it open with the same options. Until then, give
+     * the same ones at each opening: with another window, a member misreads earlier changes of the
+     * members, and committed values can be lost. While members differ, they report who does, and
+     * the group's members do not change. [1024] */
     uint32_t window_slots;
     uint64_t value_bytes_max; /* of one value that is proposed here. [TN_VALUE_BYTES_DEFAULT] */
     uint32_t waiting_max;     /* proposals that may wait (N6). [4 * window_slots] */
@@ -145,10 +142,7 @@ struct tn_group_options {
     /* For a single node with a damaged log. 1: continue with the part of the log that can be read.
      * The last committed values may be missing, and this cannot always be detected. Clients with
      * once-only ids may need new ids. [0: the group opens, but commits nothing new] */
-    TN_EXTENSION union {
-        uint32_t accept_loss;
-        TN_FORMER_GROUP_OPTIONS
-    };
+    uint32_t accept_loss;
     /* Called on the loop when the role or the state of this member has changed, or when there is a
      * problem that an operator should know of. [none] */
     void (*on_notice)(struct tn_group *group, const struct tn_log_notice *notice, void *data);
@@ -158,14 +152,11 @@ struct tn_group_options {
      * that this member has missed, because it goes on from a checkpoint, are left out. [none] */
     void (*on_leader)(struct tn_group *group, const struct tn_leader_change *change, void *data);
     void *data;
-    /* 1: at a value for a machine that is not in `machines`, this member waits until the group is
-     * opened with that machine: see TN_HALT_MACHINE. Use it if your machines depend on each other.
-     * [0: the member passes over the value, and keeps its log for a later opening] */
-    uint64_t wait_for_machines;
+    uint64_t wait_for_machines; /* no effect: a member always waits, see TN_HALT_MACHINE */
     /* If the group is not founded yet, found it on these members: "a,b,c". This node need not be
-     * one of them. The founding waits until all of them are in the cluster, and for feature level
-     * 3. A group that exists keeps its members. So give the option at each node that may be the
-     * first to open the group. [all members, now and later] */
+     * one of them. The founding waits until all of them are in the cluster. A group that exists
+     * keeps its members. So give the option at each node that may be the first to open the group.
+     * [all members, now and later] */
     const char *members;
     /* Called on the loop when the group's members are known, and then when they, their roles or
      * `is_settled` have changed. Several changes may come as one. [none] */
@@ -199,7 +190,7 @@ struct tn_group_options {
      * A leader hands over to a preferred member once that has caught up, and at most once in ten
      * lease times. That fails no proposal, except one with `leader_version`. While the preferred
      * voter cannot lead, the group stays with the member that was elected. Give all members the
-     * option: one without it keeps the groups that it leads. Needs feature level 3. [0] */
+     * option: one without it keeps the groups that it leads. [0] */
     uint64_t spread_leaders;
 };
 
@@ -232,9 +223,9 @@ TN_EXPORT int tn_group_close(struct tn_group *group);
  *
  * Always delete a group at all members. A member that has deleted a group has lost its votes, and
  * can't join that group again. Its next opening founds nothing until the group is dissolved. A
- * group with members of its own is dissolved when the last of them deletes it. From feature level 4
- * on, one on all members is dissolved when a majority has deleted it, or each full voter. The call
- * waits up to 10 s until the cluster knows.
+ * group with members of its own is dissolved when the last of them deletes it. One on all members
+ * is dissolved when a majority has deleted it, or each full voter. The call waits up to 10 s until
+ * the cluster knows.
  *
  * `why` (may be NULL) gets a text with the reason of an error. Errors: TN_ERROR_BUSY (the group is
  * open, or the disk takes long), TN_ERROR_NOT_FOUND (the log has no such group), TN_ERROR_DISK_FULL
@@ -247,7 +238,10 @@ TN_EXPORT int tn_group_delete(struct tn_node *node, uint32_t id, char *why, size
 /* ---- Proposing ------------------------------------------------------------------------------- */
 
 struct tn_propose_options {
-    uint32_t machine; /* id of the state machine. [TN_MACHINE_NONE: none executes it] */
+    /* The id of the state machine. If the group has machines, a value without one is refused with
+     * TN_ERROR_INVALID, unless it is empty or has `without_machine`. An empty one is a barrier: its
+     * result comes when this member has executed all slots before it. [TN_MACHINE_NONE] */
+    uint32_t machine;
     /* 1: register a client. The `slot` of the result is its once-only id, which need not be a
      * slot of the log after a recovery, a restore or `accept_loss`. Give no value, machine, client
      * or sequence. */
@@ -263,6 +257,9 @@ struct tn_propose_options {
      * such values can be in flight. It may overtake this member's prepared values, and they may
      * overtake it. If the order matters, wait for the first result. [0: it is prepared] */
     uint64_t skip_preparation;
+    /* 1: only store the value in the log, for tn_group_value(), until a checkpoint deletes it. No
+     * machine executes it. Give no `machine`. A group without machines needs no such option. [0] */
+    uint64_t without_machine;
 };
 
 struct tn_proposal_result {
@@ -279,8 +276,8 @@ struct tn_proposal_result {
      *   TN_ERROR_DISK_FULL, TN_ERROR_IO   this member cannot write its log
      *   TN_ERROR_STALLED   a state machine of this member fails, and the group retries it
      *   TN_ERROR_NO_QUORUM   this member can't exchange long packets with a majority
-     *   TN_ERROR_TIMEOUT   the error is TN_ERROR_NO_QUORUM, but the group has a leader and a
-     *                      majority: the value has only waited too long for earlier ones */
+     *   TN_ERROR_TIMEOUT   the error is TN_ERROR_NO_QUORUM, but a majority is connected: the value
+     *                      has only waited too long, for earlier ones or for a checkpoint */
     int cause;
     uint32_t reserved;
     /* Details of the error for people, such as the machine's stall_reason(); "": there are none. */
@@ -317,7 +314,6 @@ typedef void (*tn_propose_callback)(void *data, const struct tn_proposal_result 
  *   without effect, for a machine with prepare_value():
  *     TN_ERROR_CONFLICT  other values came first TN_CONFLICTS_MAX times
  *     TN_ERROR_TIMEOUT   the value was not prepared in time, or has waited for a conflict to end
- *     TN_ERROR_VERSION   the cluster is below feature level 4
  *     the error of prepare_value() or tn_preparation_set_value() */
 TN_SIZED int tn_group_propose(struct tn_group *group, const void *bytes, size_t count,
                               const struct tn_propose_options *options, tn_propose_callback done,
@@ -367,8 +363,8 @@ TN_EXPORT void tn_group_leader(const struct tn_group *group, struct tn_leader *l
  * returns false, but an earlier `deadline` still holds. It ends with the process, though:
  * if that is killed, another node may lead at once. So `deadline` is for this process alone. Once a
  * program has asked for a `deadline`, an operator's hand-over takes up to one lease time.
- * From feature level 3 on, a member whose machines are stuck or far behind those of another voter
- * gives up the lead within three lease times, and is no candidate until it has caught up.
+ * A member whose machines are stuck or far behind those of another voter gives up the lead within
+ * three lease times, and is no candidate until it has caught up.
  * `version` and `deadline` may be NULL. */
 TN_EXPORT bool tn_group_is_leader(const struct tn_group *group, uint64_t *version,
                                   tn_time *deadline);
@@ -388,8 +384,7 @@ TN_EXPORT int tn_group_hand_over(struct tn_group *group, const char *member);
 
 enum tn_read_kind {
     TN_READ_LATEST = 1, /* linearizable: by this member's read lease, else by asking a majority */
-    TN_READ_QUORUM = TN_READ_LATEST, /* an earlier name */
-    TN_READ_STALE,                   /* at once, with this member's state, which may be old */
+    TN_READ_STALE,      /* at once, with this member's state, which may be old */
 };
 
 struct tn_read_result {
@@ -430,7 +425,7 @@ TN_EXPORT bool tn_group_current(const struct tn_group *group);
 enum tn_checkpoint_obstacle {
     TN_CHECKPOINT_NO_OBSTACLE = 0,
     TN_CHECKPOINT_NO_SAVE,    /* a state machine has neither save() nor pin_files() */
-    TN_CHECKPOINT_NO_MACHINE, /* the log has a value for a machine that is not registered here */
+    TN_CHECKPOINT_NO_MACHINE, /* the group waits for a machine: see TN_HALT_MACHINE */
     TN_CHECKPOINT_FAILED,     /* the last try has failed; the group tries again a minute later */
 };
 
@@ -444,7 +439,10 @@ enum tn_halt {
     TN_HALT_VALUE,      /* execute() has returned TN_EXECUTE_UNKNOWN for slot `executed` + 1 */
     TN_HALT_ENTRY,      /* a later version of tenure has made the entry of that slot */
     TN_HALT_CHECKPOINT, /* a later version has made the checkpoint that this member has copied */
-    TN_HALT_MACHINE,    /* `wait_for_machines`: the log or a checkpoint needs a further machine */
+    /* The log or a checkpoint needs a machine that is not in `machines`. The node's message has its
+     * id. For a retired machine, register one that discards its values and its saved state: see
+     * docs/guides/upgrade_commands.md. */
+    TN_HALT_MACHINE,
     /* This member has left the group, and deletes its log. Calls end with TN_ERROR_NOT_IN_GROUP.
      * The member has no vote, and the node stays healthy. See group_members.h. */
     TN_HALT_LEFT,
@@ -467,10 +465,7 @@ struct tn_group_status {
     uint64_t checkpoint_bytes; /* of its file */
     uint64_t log_bytes;        /* executed since: a restart executes so much again */
     uint32_t checkpoint_obstacle; /* enum tn_checkpoint_obstacle */
-    TN_EXTENSION union {
-        uint32_t halt;     /* enum tn_halt */
-        uint32_t reserved; /* an earlier name */
-    };
+    uint32_t halt; /* enum tn_halt */
     struct tn_comparison comparison;
     /* 1: no member has the lease to lead the group, as far as this node knows. The lease has run
      * out or was released, or this node has not heard of it since its start. `log.leader` still
@@ -489,8 +484,7 @@ TN_SIZED int tn_group_status(struct tn_group *group, struct tn_group_status *sta
  * A value that had no effect is shown as an empty one of TN_MACHINE_NONE: a repeated request, or
  * one that was refused for its once-only id, its `leader_version` or a conflict. This member knows
  * that when it has executed the slot. So for a value that may be refused, the function waits
- * up to 10 s. Limit: a checkpoint of feature level 1 or 2 does not have this knowledge. After a
- * start from it, each value before it is shown as it was proposed.
+ * up to 10 s.
  *
  * Errors: TN_ERROR_NOT_FOUND (not committed at this member yet, not executed in time, or no longer
  * in the log); TN_ERROR_IO; TN_ERROR_DAMAGED; TN_ERROR_WRONG_THREAD. */
@@ -504,8 +498,7 @@ TN_EXPORT int tn_group_value(struct tn_group *group, uint64_t slot, void *bytes,
  * decides. A comparison adds a few entries for TN_MACHINE_DIGESTS to the log.
  *
  * Errors: TN_ERROR_INVALID (no machine has digest()), TN_ERROR_NOT_FOUND (no other member has a
- * state), TN_ERROR_VERSION (the cluster is below feature level 6), TN_ERROR_NOT_IN_GROUP,
- * TN_ERROR_CLOSED, TN_ERROR_BUSY, that of a halt. */
+ * state), TN_ERROR_NOT_IN_GROUP, TN_ERROR_CLOSED, TN_ERROR_BUSY, that of a halt. */
 TN_EXPORT int tn_group_compare(struct tn_group *group);
 
 /* ---- Checkpoints ----------------------------------------------------------------------------- */

@@ -1,8 +1,8 @@
 /* The members of one group (docs/internals/members.md, "The members of a group").
  *
- * By default each member of the cluster replicates each group. From feature level 3 on, a group can
- * have its own member list. Other nodes then receive and store none of its values, so more machines
- * can hold more groups. Any node of the cluster can call the functions below, in the group or not.
+ * By default each member of the cluster replicates each group. A group can also have its own member
+ * list. Other nodes then receive and store none of its values, so more machines can hold more
+ * groups. Any node of the cluster can call the functions below, in the group or not.
  *
  * A program may open each group at each node. At a node outside the group, proposals and reads end
  * with TN_ERROR_NOT_IN_GROUP, and nothing is executed until the node is added. A program may also
@@ -62,7 +62,6 @@ TN_EXPORT int tn_node_group_members(struct tn_node *node, uint32_t id,
  *   TN_ERROR_NOT_FOUND   no such group, or no member of such a name that stays in the cluster
  *   TN_ERROR_LAST_VOTER  witnesses would be a majority of the group, or no member could vote
  *   TN_ERROR_NO_QUORUM   too few voters of the cluster work, or would stay in the group
- *   TN_ERROR_VERSION     the cluster is below feature level 3
  *   TN_ERROR_INVALID, TN_ERROR_WRONG_CONFIGURATION, TN_ERROR_WRONG_THREAD */
 
 /* Found a group on these members, before a program opens it. The option `members` of

@@ -42,10 +42,7 @@ struct tn_lease_table_options {
     tn_time acceptor_ns;
     /* The restart wait (D_Q): how long a node does not vote after a restart.
      * [tn_lease_exclusion_ns(), the least that is safe (T3)] */
-    TN_EXTENSION union {
-        tn_time restart_wait_ns;
-        tn_time quarantine_ns; /* its former name */
-    };
+    tn_time restart_wait_ns;
     /* The time from one renewal to the next, below D_P. For a lock of a client of the client port,
      * it is at most D_P / 3. [D_P / 3] */
     tn_time renew_ns;
@@ -72,10 +69,7 @@ struct tn_lease_options {
     uint64_t ceiling;       /* F1: the ceiling from the node file. */
     /* A4: the restart wait of each table, from the last record in the node file; 0: none. After a
      * change of durations, the node waits for the longer of the old and the new time. */
-    TN_EXTENSION union {
-        tn_time former_restart_wait_ns[TN_TABLES_MAX];
-        tn_time former_quarantine_ns[TN_TABLES_MAX]; /* its former name */
-    };
+    tn_time former_restart_wait_ns[TN_TABLES_MAX];
     tn_time vanished_restart_wait_ns; /* A4: the same for removed tables; 0: none */
     uint32_t diskless;     /* 1: the node has no node file, and gives no fencing tokens. */
     uint32_t tables_count; /* 1 to TN_TABLES_MAX. [1] */
@@ -139,8 +133,7 @@ TN_SIZED bool tn_lease_next(const struct tn_lease *lease, uint32_t table, uint32
                             tn_time now, struct tn_lease_view *view);
 
 /* Counters since the start. Each line is a field of struct tn_lease_counters and a metric. */
-#define TN_LEASE_COUNTER_TABLE(X) TN_LEASE_COUNTER_ROWS(X, X)
-#define TN_LEASE_COUNTER_ROWS(X, WAITING)                                                          \
+#define TN_LEASE_COUNTER_TABLE(X)                                                                  \
     X(attempts, "attempts started (P1)")                                                           \
     X(tenures, "tenures opened (P4)")                                                              \
     X(renewals, "leases renewed (P4)")                                                             \
@@ -156,7 +149,7 @@ TN_SIZED bool tn_lease_next(const struct tn_lease *lease, uint32_t table, uint32
     X(unmatched, "releases of a lease that is not known (A3)")                                     \
     X(expired, "accepted leases that ran out")                                                     \
     X(dropped, "names removed from memory (F2)")                                                   \
-    WAITING(waiting, "messages not answered during the restart wait (A4)")                         \
+    X(waiting, "messages not answered during the restart wait (A4)")                               \
     X(duplicates, "messages refused: a copied directory (A1, A2)")                                 \
     X(leaps, "ballot counters refused: much too high")                                             \
     X(misdirected, "messages refused: the ballot is of another node")                              \
@@ -171,13 +164,7 @@ TN_SIZED bool tn_lease_next(const struct tn_lease *lease, uint32_t table, uint32
 
 struct tn_lease_counters {
 #define TN_LEASE_COUNTER_FIELD(name, sentence) uint64_t name;
-#define TN_LEASE_COUNTER_WAITING(name, sentence)                                                   \
-    TN_EXTENSION union {                                                                           \
-        uint64_t name;                                                                             \
-        uint64_t quarantined; /* its former name */                                                \
-    };
-    TN_LEASE_COUNTER_ROWS(TN_LEASE_COUNTER_FIELD, TN_LEASE_COUNTER_WAITING)
-#undef TN_LEASE_COUNTER_WAITING
+    TN_LEASE_COUNTER_TABLE(TN_LEASE_COUNTER_FIELD)
 #undef TN_LEASE_COUNTER_FIELD
 };
 
@@ -193,10 +180,7 @@ struct tn_lease_status {
     tn_member_set voters;   /* of the newest version, by place */
     uint32_t reserved;
     /* A4: the end of the longest restart wait, on this node's clock. */
-    TN_EXTENSION union {
-        tn_time restart_wait_end;
-        tn_time quarantine_end; /* its former name */
-    };
+    tn_time restart_wait_end;
     uint32_t names_count; /* names in use, in all tables */
     uint32_t owned_count; /* names that this node owns */
     uint32_t members_count;

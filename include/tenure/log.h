@@ -125,13 +125,10 @@ struct tn_log_configuration {
  * slot is governed by the last one whose first_slot is not above it. */
 struct tn_log_configurations {
     uint32_t count;
-    TN_EXTENSION union {
-        /* 1: the log has recorded its window and mode, so they do not come from the options (G7).
-         * The record is a CONFIGURATION with both of them: the one that founds the group, or the
-         * first one of version 0. */
-        uint32_t recorded;
-        uint32_t reserved; /* an earlier name */
-    };
+    /* 1: the log has recorded its window and mode, so they do not come from the options (G7).
+     * The record is a CONFIGURATION with both of them: the one that founds the group, or the
+     * first one of version 0. */
+    uint32_t recorded;
     struct tn_log_configuration list[TN_LOG_CONFIGURATIONS_MAX];
 };
 
@@ -206,9 +203,9 @@ enum tn_log_message_flag {
  *   STATUS_QUERY, STATUS  The sender's settings (G7). Bits 0 to 3 have the binary logarithm of
  *                         `window_slots`, bits 4 and 5 the mode, and the higher bits the index of
  *                         the lease table.
- *   PREPARE               The log machine sends 0. From feature level 3 on, a node of node.h writes
- *                         its settings here if a lease elects the group's leader. The receiving
- *                         node clears them before its log machine gets the message. */
+ *   PREPARE               The log machine sends 0. A node of node.h writes its settings here if a
+ *                         lease elects the group's leader. The receiving node clears them before
+ *                         its log machine gets the message. */
 struct tn_log_message {
     uint64_t after;         /* out: send it when this write is durable; 0: at once */
     tn_member_set to;       /* out: the receivers; may include this node itself */
@@ -570,10 +567,7 @@ struct tn_log_status {
     /* The leader: the members that vote now, as their answers to its heartbeats say. 0: this node
      * does not lead. */
     tn_member_set able;
-    TN_EXTENSION union {
-        uint32_t recorded;      /* 1: the log has recorded `window_slots` and `mode` (G7) */
-        uint32_t reserved_last; /* an earlier name */
-    };
+    uint32_t recorded; /* 1: the log has recorded `window_slots` and `mode` (G7) */
 };
 
 TN_SIZED void tn_log_status(const struct tn_log *log, tn_time now, struct tn_log_status *status);

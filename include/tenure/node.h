@@ -31,7 +31,8 @@
  * member can start again while the child runs.
  *
  * The end of the process. Nodes work until the process is gone, and a program may call exit() with
- * open ones. For that, a program that uses OpenSSL itself must follow the rule in client.h.
+ * open ones. For that, a program that uses OpenSSL itself, or through another library, begins with
+ * OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL), and never calls OPENSSL_cleanup().
  *
  * Memory. Functions copy the options, texts and names that they get. The pointers that a callback
  * gets are valid until it returns. tn_node_close() frees a node, and tn_node_lease_close() frees a
@@ -45,7 +46,6 @@
 #include <tenure/error.h>
 #include <tenure/event.h>
 #include <tenure/export.h>
-#include <tenure/former.h>
 #include <tenure/lease.h>
 #include <tenure/limits.h>
 #include <tenure/sizes.h>
@@ -131,9 +131,9 @@ struct tn_member {
     tn_node_id id; /* never given to another member */
     uint16_t role; /* enum tn_member_role */
     uint8_t connected;
-    /* 1: if it alone stops now, the others go on, also in its groups and during a change. From
-     * feature level 3 on, only those count that can vote, store and execute. A member that has not
-     * replayed its logs, or has begun to stop, does not count, unless it runs 0.6.0 or older. */
+    /* 1: if it alone stops now, the others go on, also in its groups and during a change. Only
+     * those count that can vote, store and execute. A member that has not replayed its logs, or has
+     * begun to stop, does not count. */
     uint8_t may_stop;
     uint8_t leaving; /* 1: it is to leave the cluster, and serves until it is not needed any more */
     uint8_t reserved;
@@ -187,9 +187,8 @@ struct tn_node_options {
      * node with an empty data directory and without it asks the others to admit it. A node that has
      * no `members` and no `listen_peer` founds a cluster of its own. */
     uint32_t bootstrap;
-    /* The directory for the node file and the replicated logs. The node creates it. [NULL: the node
-     * stores nothing, and all fencing tokens are 0. It also forgets longer lease times of before:
-     * leave all members stopped for that time before a start with shorter ones] */
+    /* The directory for the node file and the replicated logs. The node creates it. Required,
+     * unless `diskless` is set. */
     const char *data_dir;
 
     /* "HOST:PORT" where the node accepts connections of other members, or several with commas. At
@@ -320,7 +319,7 @@ struct tn_node_options {
     uint64_t witness_log_bytes;
     /* 1: this member is a witness (witness.md). It votes, but holds no state: it owns no
      * names, its program opens no groups, and it serves no store. The first start of a data
-     * directory decides this for good. It needs feature level 3. [0] */
+     * directory decides this for good. [0] */
     uint64_t witness;
     /* This member's `priority` as the leader of the store (tenure/group.h), up to 15. A leader
      * hands over to a member with a lower number that has caught up. [0: the most preferred] */
@@ -348,6 +347,10 @@ struct tn_node_options {
      * TN_ERROR_CLOSED, and a node that opens nevertheless is stopped. The library reads it only
      * during that call: see tn_node_stop(). [none] */
     const volatile int *stop_flag;
+    /* 1: the node has no `data_dir`. It stores nothing, and all fencing tokens are 0. It also
+     * forgets longer lease times of before: leave all members stopped for that time before a start
+     * with shorter ones. [0] */
+    uint64_t diskless;
 };
 
 /* Set options from the command line of your program, with the flags of tenured(8): --name, --peers,
@@ -356,8 +359,9 @@ struct tn_node_options {
  * A flag can also be given as an environment variable (TENURED_PEERS for --peers) or in the file
  * that --config-file names. A flag overrides the variable, and both override the file. What is not
  * given anywhere stays as your program has set it before the call. So set `options` to zero, then
- * set defaults of your own, then call this. Without a data directory from anywhere, the node uses
+ * set defaults of your own, then call this. With neither `data_dir` nor `diskless`, the node uses
  * "./NAME.tenure". If on_log is NULL, it is set to a function that writes to standard error.
+ * A TENURED_ variable that looks like a misspelt flag, such as TENURED_PEER, is an error.
  *
  * Flags of your own are not touched. The function removes from `argv` all that it has read, and
  * sets `*argc` to the number of words that are left: argv[0], unknown flags, other words, --help,
@@ -388,7 +392,7 @@ TN_EXPORT const char *tn_node_options_help(void);
  *
  * Errors:
  *   TN_ERROR_INVALID         an option is out of range, or options contradict each other, or
- *                            `data_dir` is not a directory
+ *                            `data_dir` is missing or is not a directory
  *   TN_ERROR_NO_MEMORY       no memory for tables of this size, or no thread
  *   TN_ERROR_IO              a file or socket operation failed
  *   TN_ERROR_NOT_FOUND       the parent of the data directory does not exist
@@ -476,7 +480,7 @@ TN_SIZED int tn_node_lease_open(struct tn_node *node, const char *table, const c
                                 struct tn_node_lease **lease);
 
 /* Return true if this node owns the name now [any]. This is fast: it takes no mutex and makes no
- * system call. `token` gets the fencing token (0: the node has no data directory). `deadline` gets
+ * system call. `token` gets the fencing token (0: a member is `diskless`). `deadline` gets
  * the time on CLOCK_BOOTTIME until which the node owns the name, if your program does not release
  * it earlier. No other node owns the name before, even if your program is killed. So you may give
  * `deadline` to a process that works for yours. Both may be NULL, and both are 0 if the function
@@ -530,7 +534,7 @@ TN_EXPORT void tn_node_lease_close(struct tn_node_lease *lease);
 /* Get the members of the cluster [any]. Errors: TN_ERROR_BUSY, TN_ERROR_CLOSED. */
 TN_SIZED int tn_node_members(struct tn_node *node, struct tn_members *members);
 
-/* Return the feature level that this node uses [any]. It is the cluster's, from 1 to
+/* Return the feature level that this node uses [any]. It is the cluster's, from 7 to
  * TN_FEATURE_LEVEL, and never falls. It rises by itself when all members run a version that knows
  * a higher one. Until then each member can go back to its former version. */
 TN_EXPORT uint32_t tn_node_feature_level(const struct tn_node *node);
@@ -543,9 +547,9 @@ TN_EXPORT uint32_t tn_node_feature_level(const struct tn_node *node);
  * this name and address, nothing changes. `timeout_ns`: the longest wait; 0 means 10 s.
  *
  * Errors: TN_ERROR_HELD (another member has the name or the address); TN_ERROR_FULL
- * (TN_MEMBERS_MAX; the replacement needs one more place); TN_ERROR_VERSION (below feature level 3);
- * TN_ERROR_CONFLICT (the members outside a founder's `members` would be a majority);
- * TN_ERROR_NO_QUORUM, and the last six of tn_node_member_remove(). */
+ * (TN_MEMBERS_MAX; the replacement needs one more place); TN_ERROR_CONFLICT (the members outside a
+ * founder's `members` would be a majority); TN_ERROR_NO_QUORUM, and the last six of
+ * tn_node_member_remove(). */
 TN_EXPORT int tn_node_member_add(struct tn_node *node, const char *name, const char *peer_address,
                                  tn_time timeout_ns);
 

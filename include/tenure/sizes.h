@@ -13,10 +13,8 @@
  *
  * Each header ends with a table of its structs that may grow. All other structs are frozen.
  *
- * The library also exports a symbol tn_f for programs of version 0.1.0, which takes the structs of
- * that version, and ignores all later fields. A node or group that is opened by such a symbol logs
- * a warning. A binding for another language calls tn_f_sized() with the sizes of its own structs:
- * see docs/reference/library.md.
+ * The library exports no symbol tn_f. A binding for another language calls tn_f_sized() with the
+ * sizes of its own structs: see docs/reference/library.md.
  */
 #ifndef TENURE_SIZES_H
 #define TENURE_SIZES_H
@@ -40,15 +38,7 @@ struct tn_size {
 #define TN_SIZES_END {0, 0}
 /* clang-format on */
 
-/* One source file of the library defines TN_FIRST_SYMBOLS. There the inline functions become
- * exported symbols, which programs compiled against version 0.1.0 call. */
-#ifdef TN_FIRST_SYMBOLS
-#define TN_SIZED TN_EXPORT
-#define TN_SIZES_PASSED NULL
-#else
 #define TN_SIZED static inline
-#define TN_SIZES_PASSED TN_SIZES
-#endif
 
 /* Declare tn_NAME_sized(), and define the wrapper tn_NAME() that calls it. The including header
  * defines TN_SIZES, the array of struct sizes that the wrapper passes. */
@@ -57,7 +47,7 @@ struct tn_size {
     TN_EXPORT type tn_##name##_sized(const struct tn_size *sizes, TN_SIZED_LIST parameters);       \
     TN_SIZED type tn_##name parameters                                                             \
     {                                                                                              \
-        returns tn_##name##_sized(TN_SIZES_PASSED, TN_SIZED_LIST arguments);                       \
+        returns tn_##name##_sized(TN_SIZES, TN_SIZED_LIST arguments);                              \
     }
 #define TN_SIZED_FUNCTION(...) TN_SIZED_DEFINE(__VA_ARGS__, return )
 #define TN_SIZED_VOID_FUNCTION(...) TN_SIZED_DEFINE(__VA_ARGS__, )

@@ -15,7 +15,7 @@
 extern "C" {
 #endif
 
-/* Ids of machines. A value for TN_MACHINE_NONE is stored in the log, and no machine executes it. */
+/* Ids of machines. No machine has the id TN_MACHINE_NONE: see `machine` in group.h. */
 #define TN_MACHINE_NONE 0U
 #define TN_MACHINE_RESERVED_MIN 0xfffffff0U /* used by tenure, from here on */
 #define TN_MACHINE_SYSTEM 0xfffffff1U
@@ -38,7 +38,7 @@ struct tn_execution {
     size_t bytes_count;
     /* From struct tn_propose_options. NULL at the other members, and after a restart. */
     void *context;
-    uint32_t retries;       /* how often execute() has returned TN_EXECUTE_RETRY for this slot */
+    uint32_t retries;       /* how often execute() has asked for a retry of this slot */
     uint32_t proposed_here; /* 1: a call at this node proposed the value and gets the result */
     void *reply_to;         /* for tn_execution_reply() */
     /* The feature level of the group at this slot. It is equal at all members, and never falls. */
@@ -61,14 +61,16 @@ struct tn_preparation {
 
 enum tn_execute_result {
     TN_EXECUTED = 0,
-    /* The machine cannot execute the value now. The group calls execute() with the same slot again
-     * after a short wait, and executes no later slot before. The member continues to vote. The
-     * status of the group shows `stalled`. */
+    /* The machine cannot execute the value now, and has changed nothing. The group calls execute()
+     * with the same slot again after a short wait, and executes no later slot before. The member
+     * continues to vote. The status of the group shows `stalled`.
+     *
+     * TN_ERROR_IO, TN_ERROR_DISK_FULL and TN_ERROR_NO_MEMORY count as this result. */
     TN_EXECUTE_RETRY = 1,
     /* The machine does not know the value, which a later version of your program has proposed, and
      * has changed nothing. The group halts at this member: see enum tn_halt in group.h. Return this
-     * only for values that no member of the same version proposes. Each number that is not in this
-     * list counts as TN_EXECUTED, so this is one that no program returns by chance. */
+     * only for values that no member of the same version proposes. Each number that is not named
+     * here counts as TN_EXECUTED, so this is one that no program returns by chance. */
     TN_EXECUTE_UNKNOWN = 0x554e4b4e,
 };
 
@@ -101,10 +103,10 @@ struct tn_state_machine {
     /* For machines with durable state of their own, such as a database file. Return the highest
      * slot whose effects the machine has itself stored durably; 0: none. At the start, the group
      * gives the machine only the slots above it. It does not call load() if that covers the
-     * machine's last value in the checkpoint; below feature level 3, the checkpoint's slot. The
-     * group does not know the results of the slots that it has not executed again. If repeated
-     * requests need them, store them in the machine. Such a machine also needs pin_files() and
-     * load_files(), or save() and load(). Without either the log grows.
+     * machine's last value in the checkpoint. The group does not know the results of the slots that
+     * it has not executed again. If repeated requests need them, store them in the machine. Such a
+     * machine also needs pin_files() and load_files(), or save() and load(). Without either the log
+     * grows.
      *
      * The group executes a value only when this member's log has stored it. So calls at this member
      * wait for its own disk, even if a majority of the others is faster.
@@ -119,11 +121,6 @@ struct tn_state_machine {
      * After `tenure recover`, the survivor's state counts. Its first tn_group_open() executes the
      * rest of the log and makes a checkpoint. It calls the machines on its own thread, and their
      * proposals and reads end with TN_ERROR_CLOSED. See docs/guides/state_in_files.md.
-     *
-     * Limit at feature level 1, while a member of release afc5a8d9 may run: the last results of all
-     * once-only ids (group.h) must together stay within 16 MiB. Beyond that the group removes ids,
-     * but a member that restarts may keep them, and execute a request that the others refuse. The
-     * first such removal after each tn_group_open() is reported as an error message.
      *
      * [NULL: the machine stores nothing] */
     uint64_t (*covered)(void *data, uint32_t group);
@@ -161,9 +158,7 @@ struct tn_state_machine {
     /* State in files. A machine with covered(), pin_files() and load_files() needs no save(): its
      * state is never copied into a checkpoint. The group asks covered() between runs, and deletes
      * the log only up to that slot. So covered() must reach the slot of each executed value, sooner
-     * or later. At a start and after load_files() it must be exactly the slot of the state. This
-     * needs feature level 3. Below it, the group uses save() if there is one, and else keeps its
-     * log.
+     * or later. At a start and after load_files() it must be exactly the slot of the state.
      *
      * A member that is new in the group must begin with covered() 0, which means the same state at
      * all members. To begin with data, see backup.h.
@@ -207,8 +202,7 @@ struct tn_state_machine {
      * of a machine without this function. After a conflict the members take turns: all values for
      * this machine wait until the loser has tried again, or for a few round trips.
      *
-     * This needs feature level 4. Below it a proposal waits for half of its timeout, at most 5 s,
-     * and then ends with TN_ERROR_VERSION. [NULL: a value is executed on any state] */
+     * [NULL: a value is executed on any state] */
     int (*prepare_value)(void *data, const struct tn_preparation *preparation);
 
     /* Return a text that explains the machine's last failure, or NULL. The group calls this on the
@@ -270,7 +264,9 @@ TN_EXPORT int tn_checkpoint_read(struct tn_checkpoint *from, void *bytes, size_t
 /* Set or replace the result of an execution. Call it from execute(). The bytes are copied, at most
  * TN_RESULT_BYTES_MAX. The proposal's callback gets the result. With a once-only id (group.h), the
  * group keeps it for repeated requests. Errors: TN_ERROR_TOO_LARGE, TN_ERROR_NO_MEMORY. Then an
- * earlier result stays. If there is none or an empty one, a repeated request has `repeated` 2. */
+ * earlier result stays. If there is none or an empty one, a repeated request has `repeated` 2.
+ * If execute() returns that TN_ERROR_NO_MEMORY, it gets the value again. So it must call this
+ * function before it changes the state, or else return TN_EXECUTED. */
 TN_EXPORT int tn_execution_reply(const struct tn_execution *execution, const void *bytes,
                                  size_t count);
 

@@ -646,7 +646,7 @@ class Group
 
     /* Propose a value, and return at once. `done` is called exactly once with a Result<Reply>: on a
      * thread of the library, or by this call if it refuses the value. Without a machine in
-     * `options`, the value is for the first one. */
+     * `options`, the value is for the first one, unless `without_machine` is set. */
     template <class F, class = std::enable_if_t<std::is_invocable_v<F, Result<Reply>>>>
     void propose(std::string_view value, F done, tn_propose_options options = {}) const
     {
@@ -813,7 +813,7 @@ class Group
                        bool reports_refusal) const
     {
         if (options.machine == TN_MACHINE_NONE && !options.register_client &&
-            !state_->machines.empty()) {
+            !options.without_machine && !state_->machines.empty()) {
             options.machine = state_->machines.front()->id();
         }
         struct Call {

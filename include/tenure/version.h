@@ -10,9 +10,9 @@ extern "C" {
 #endif
 
 #define TN_VERSION_MAJOR 0
-#define TN_VERSION_MINOR 9
+#define TN_VERSION_MINOR 10
 #define TN_VERSION_PATCH 0
-#define TN_VERSION_TEXT "0.9.0"
+#define TN_VERSION_TEXT "0.10.0"
 
 /* The highest feature level that this version knows. A cluster uses new commands, messages and
  * formats only from their level on: see tn_node_feature_level(). */
@@ -22,15 +22,11 @@ extern "C" {
  * TN_VERSION_TEXT, the version compiled against. The text is static: do not free it. */
 TN_EXPORT const char *tn_library_version(void);
 
-/* The same. The symbol of this name returns "0.1.0" for ever, because the Python module of that
- * version refuses a library with any other number. */
-TN_SIZED const char *tn_version(void);
-#ifndef TN_FIRST_SYMBOLS
-TN_SIZED const char *tn_version(void)
+/* The same. */
+static inline const char *tn_version(void)
 {
     return tn_library_version();
 }
-#endif
 
 #ifdef __cplusplus
 }

@@ -39,21 +39,21 @@ _tenure() {
     du) options+=" --limit --delimiter" ;;
     get) options+=" --prefix --rev --limit --keys-only --serializable" ;;
     put) options+=" --ttl --lease --guard --ends-with-guard" ;;
-    del) options+=" --prefix --guard" ;;
-    txn) options+=" --guard" ;;
-    role) options+=" --prefix" ;;
+    del) options+=" --prefix --guard --yes" ;;
+    txn) options+=" --guard --yes" ;;
+    role) options+=" --prefix --yes" ;;
     watch) options+=" --prefix --list --rev --duration" ;;
     history) options+=" --prefix --rev" ;;
     rollback) options+=" --prefix --rev --until --leased --yes" ;;
     bench) options+=" --clients --connections --watchers --factor --rate --count --key-size --value-size --duration" ;;
-    backup) options+=" --data-dir --verify --list --yes --group --all-groups" ;;
+    backup) options+=" --data-dir --verify --list --yes --group --all-groups --serializable" ;;
     cert) options+=" --read --write --role --out --secret --browser --label --valid-for --list --revoke" ;;
     setup) options="--name --listen-peer --join --first --witness --auto-compaction-retention --derived-tls --json --help --version" ;;
     init) options="--name --data-dir --cluster --initial-cluster-token --json --help --version" ;;
     restore) options="--name --data-dir --cluster --initial-cluster-token --bump-revision --skip-hash-check --json --help --version" ;;
     migrate)
         options="--from --to --timeout --json --ca --cacert --cert --key --from-ca --from-cert --from-key"
-        options+=" --from-user --to-user"
+        options+=" --from-user --to-user --keys-only"
         options+=" --help --version"
         ;;
     recover) options="--yes --json --help --version" ;;

@@ -109,9 +109,14 @@ def _late_answer(response: http.client.HTTPResponse, field: str = "valid_ms") ->
 
 
 def _stated_settings(response: http.client.HTTPResponse) -> _Settings:
-    """From the answer to /v1/status. etcd has no such path, and a proxy may not pass it on."""
+    """From the answer to /v1/status. etcd has no such path, and a proxy may not pass it on. A
+    member's own denial is raised, because the check for the other kind would be skipped."""
     if response.status not in (200, 401, 429) and response.status < 500:
-        response.read()
+        try:
+            _answer(response)
+        except Error as error:
+            if error.code == "forbidden" and not str(error).startswith("status 403"):
+                raise
         return _Settings()
     status = _answer(response)
     if "drift_ppm" not in status and "not_ready" in status:
@@ -123,18 +128,25 @@ def _stated_settings(response: http.client.HTTPResponse) -> _Settings:
 
 
 def _check_answer(response: http.client.HTTPResponse) -> dict:
-    """For the check for the other kind. The answer is empty if a server or a proxy does not offer
-    or permit the request."""
+    """The answer is empty if a server or a proxy does not offer or permit the request."""
     if response.status // 100 == 4 and response.status not in (401, 408, 409, 429):
         response.read()
         return {}
     return _answer(response)
 
 
+def _kind_answer(response: http.client.HTTPResponse) -> dict:
+    """For the check for the other kind. The answer is empty if the request is not offered."""
+    try:
+        return _check_answer(response) if response.status != 403 else _answer(response)
+    except Error as error:
+        raise (Error("forbidden", str(error)) if response.status == 403 else error) from None
+
+
 def _members_answer(response: http.client.HTTPResponse) -> dict:
-    """For the question to all members. The answer is empty only if the read is not permitted."""
-    is_denied = response.status == 403 and "json" in response.getheader("Content-Type", "")
-    return _check_answer(response) or ({} if is_denied else {"stalled": False})
+    """For the question to all members. The page of a proxy is no answer."""
+    is_json = "json" in response.getheader("Content-Type", "")
+    return (_kind_answer if is_json else _check_answer)(response) or {"stalled": False}
 
 
 def _with_query(path: str, **fields: str | None) -> str:

@@ -15,13 +15,11 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from ._environment import _variable
 from ._errors import LockLost, _check_seconds, _log
-from ._threads import _Latch, _OfProcess, _Thread, _caller, _ended, now, _running
+from ._threads import (_GIVE_UP_SECONDS, _Latch, _OfProcess, _Thread, _caller, _ended, _last_finish,
+                       now, _running)
 
 if TYPE_CHECKING:
     from ._holding import Holding
-
-# A caller that gives up a wait stays so many seconds for the server to confirm it.
-_GIVE_UP_SECONDS = 1.0
 
 
 class _Record:
@@ -95,6 +93,7 @@ class _OuterLock(NamedTuple):
     table: str | None  # "": it is durable
     token: int
     place_lease: int
+    record: _Record | None = None  # None: it is a lock of `tenure lock`
 
 
 def _outer_locks(name: str) -> list[_OuterLock]:
@@ -103,9 +102,9 @@ def _outer_locks(name: str) -> list[_OuterLock]:
     for identity in list(_marks.get()):
         mark = _find_mark(identity)
         while mark is not None and (claim := mark.record.claim()).held():
-            claims.append(claim)
+            claims += [claim] if claim.first is None else [claim, claim.first]
             mark = claim.inherited  # a task may take its creator's shared lock once more
-    locks = [_OuterLock(one.table, one.token, one.place_lease)
+    locks = [_OuterLock(one.table, one.token, one.place_lease, one.record)
              for one in claims if one.name == name]
     with contextlib.suppress(ValueError, TypeError, KeyError):  # `tenure lock` has not written it
         if _variable("LOCK_NAME") == name:
@@ -134,6 +133,7 @@ class _Claim(_OfProcess):
     TIME_OVER = "its time is over"
     table: str | None = None  # of the lock. None: the default table. "": the lock is durable
     place_lease = 0  # of a plain lock's key in the queue of the durable lock. 0: it has none
+    first: _Claim | None = None  # a leader's claim to the name in the first table
     release_seconds = 10.0  # how long release() waits for _give_back()
 
     def __init__(self, name: str, wait: float | None) -> None:
@@ -224,6 +224,8 @@ class _Claim(_OfProcess):
             self.failure = error
         finally:
             _running.discard(self)
+            if self.released.is_set:
+                _last_finish[0] = now()
             self.finished.set()
             self.decided.set()
 

@@ -7,7 +7,7 @@ import json
 import math
 from typing import Any, Callable
 
-from ._answers import _answer, _check_answer, _stated_settings, _with_query
+from ._answers import _Settings, _answer, _check_answer, _stated_settings, _with_query
 from ._calls import _Call
 from ._connections import _cancellable, _Connection, _expect_not_cancelled
 from ._durable import _DurableClaim, DurableLock
@@ -15,12 +15,13 @@ from ._environment import _options_of_environment
 from ._errors import Error, _LoginNeeded, _Transient, _check_seconds
 from ._holding import Holding
 from ._keys import _KeyCalls
+from ._leader import _LEADER_TABLE, _LeaderClaim, _NestingClaim, _is_one_leader
 from ._login import _Login
 from ._other_kind import _CHECK_LABEL
 from ._plain import Lock
 from ._queue import _LIMIT_MAX, _WRITER, Holder, _durable_holders, _keys_below
 from ._registration import Registration, _Keeper, _register
-from ._servers import _Endpoints, _Server
+from ._servers import _Endpoints, _Server, _servers_of
 from ._sockets import _Tls
 from ._threads import _WAIT_MAX, _Latch, now
 
@@ -29,10 +30,12 @@ class Client(_KeyCalls):
     """Locks and keys through the servers at `endpoints`: "HOST:PORT", several with commas.
 
     `ca`, a file with CA certificates (PEM), turns TLS on: then only servers with a certificate of
-    these CAs are trusted. `certificate` and `key` are the files of this client. New connections
-    use renewed files. `timeout` is the longest time in seconds for each step of a call, such as
-    making the connection. The wait for a lock and the check for the other kind of lock have
-    limits of their own.
+    these CAs are trusted. If one endpoint begins with https://, all on other machines have TLS.
+    An endpoint that begins with http:// never has it.
+
+    `certificate` and `key` are the files of this client. New connections use renewed files.
+    `timeout` is the longest time in seconds for each step of a call, such as making the connection.
+    The wait for a lock and the check for the other kind of lock have limits of their own.
 
     With `user` and `password` the client logs in, and again when its login has ended. A client may
     be used by all threads, and by children of fork(). It keeps its connections for the next
@@ -57,11 +60,8 @@ class Client(_KeyCalls):
         tls = None if ca is None and certificate is None else _Tls(ca, certificate, key)
         self._has_certificate = certificate is not None
         self.timeout = timeout
-        self.servers = [_Server(one.strip(), tls, self._login) for one in endpoints.split(",")]
+        self.servers = _servers_of(endpoints, tls, self._login)
         self._endpoints = _Endpoints(self.servers)
-        if self._login is not None:
-            self._login.expects_tls = tls is not None or any(
-                server.pool.dialer.tls is not None for server in self.servers)
         self._has_warned_of_ttl = False
         self._is_closed = False
 
@@ -109,20 +109,23 @@ class Client(_KeyCalls):
                   that remaining() had at first is left. It runs in a thread of its own. The program
                   must then stop its work.
         """
+        return self._plain_lock(_NestingClaim, name, wait, table, ttl, label, on_lost)
+
+    def lead(self, name, *, wait=None, ttl=None, label=None, on_lost=None):
+        """The leadership `name`: a lock of the table "leader", whose lease time is short. If the
+        leader crashes, the next one takes over within about a second. It also takes the name in
+        the first table, so it excludes lock(), durable_lock() and `tenure lock`. It waits for a
+        leader of etcd's election, although etcd's clients do not wait for it."""
+        return self._plain_lock(_LeaderClaim, name, wait, _LEADER_TABLE, ttl, label, on_lost)
+
+    def _plain_lock(self, claim: type, name: str, wait: float | None, table: str | None,
+                    ttl: float | None, label: str | None,
+                    on_lost: Callable[[Holding], Any] | None) -> Lock:
         self._expect_open()
         _check_seconds("ttl", ttl)
         body = {"name": name, "table": table, "label": label,
                 "ttl_ms": None if ttl is None else int(ttl * 1000)}
-        return Lock(self, body, wait, on_lost)
-
-    def lead(self, name, **options):
-        """The leadership `name`: a lock of the table "leader", whose lease time is short. If the
-        leader crashes, the next one takes over within about a second. It waits while the name has a
-        durable lock, or a leader of etcd's election, although their clients do not wait for it.
-        It does not exclude lock() or `tenure lock`, and warns if one of them has the name."""
-        lock = self.lock(name, table="leader", **options)
-        lock._new_claim = functools.partial(lock._new_claim, is_election=True)
-        return lock
+        return Lock(name, functools.partial(claim, self, body, wait, on_lost))
 
     def durable_lock(self, name: str, *, wait: float | None = None, shared: bool = False,
                      limit: int | None = None, ttl: float = 10, label: str | None = None,
@@ -151,7 +154,7 @@ class Client(_KeyCalls):
             raise ValueError(f"ttl={ttl!r}: write a number of seconds above 0")
         kind = "shared" if shared else _WRITER if limit is None else f"limit{limit}"
         return DurableLock(name, functools.partial(_DurableClaim, self, name, wait, on_lost, kind,
-                                                   math.ceil(ttl), label or ""), wait)
+                                                   math.ceil(ttl), label or ""))
 
     def register(self, key: str | bytes, value: str | bytes, *, ttl: float = 10,
                  timeout: float | None = None) -> Registration:
@@ -186,14 +189,17 @@ class Client(_KeyCalls):
 
             if server.is_unfit(timeout, connection):  # it would call each name free
                 raise _Transient("no_quorum", f"{server.endpoint} has no quorum, or no vote")
-            holders, lacks_member = [], False
-            for one in [table] if table else get("/v1/status", _stated_settings).tables:
-                who = get("/v1/who", _check_answer, name=name, table=one, ask="1")
-                who = who or get("/v1/who", name=name, table=one)  # 0.4.0 refuses `ask`
+            settings = _Settings(tables=(table,)) if table else get("/v1/status", _stated_settings)
+            holders, lacks_member, clients = [], False, {}
+            for one in settings.tables:
+                who = get("/v1/who", name=name, table=one, ask="1")
                 label = who.get("holder", {}).get("label", "")
                 lacks_member |= bool(who.get("missing"))
                 if who["state"] != "free" and label != _CHECK_LABEL:
                     holders.append(Holder(label, who.get("token", 0), one))
+                    clients[one] = who.get("holder", {})
+            if _is_one_leader(clients, settings):
+                del holders[0]
             # A read of keys would open the store of a cluster that does not use it.
             if not table and get("/v1/durable", _check_answer, name=name).get("in_use", True):
                 prefix = name.encode() + b"/"
@@ -207,12 +213,12 @@ class Client(_KeyCalls):
 
         def is_free_at_majority(get: Callable) -> bool:
             """A member that has just started, or is cut off from the owner, has not learned of it.
-            The acceptors answer only about the first table."""
+            The acceptors answer only about the first table. A refused query shows nothing."""
             status = get("/v1/status", _check_answer)
             plain = get("/v1/plain", _check_answer, name=name)
             is_first = not table or table in [one["name"] for one in status.get("tables", [])[:1]]
-            return not (status.get("restart_wait_ms") or plain.get("restarting") or
-                        is_first and plain.get("in_use"))
+            return bool(plain) and not (status.get("restart_wait_ms") or plain.get("restarting") or
+                                        is_first and plain.get("in_use"))
 
         timeout = _WAIT_MAX if self.timeout is None else self.timeout
         _expect_not_cancelled(stop)

@@ -60,6 +60,11 @@ class _Connection(http.client.HTTPConnection, _OfProcess):
         finally:
             self._parts.clear()
 
+    def putrequest(self, *arguments: Any, **options: Any) -> None:
+        """No web page can send this header, so a member accepts the request under any name."""
+        super().putrequest(*arguments, **options)
+        self.putheader("Sec-Tenure-Client", "1")
+
     def send(self, data: Any) -> None:
         self._parts.append(data)
 

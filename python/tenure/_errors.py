@@ -76,4 +76,4 @@ class OutcomeUnknown(Error):
 
 
 class Compacted(Error):
-    """The watch's next changes are no longer stored, or the store has gone back."""
+    """The watch's next changes are no longer stored, or the store has gone back or is replaced."""

@@ -3,7 +3,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import warnings
 from typing import Callable
 
 from ._claims import _Claim, _Identity, _Mark, _Record, _find_mark, _marks
@@ -31,10 +30,8 @@ class Holding:
 
     __slots__ = ("_block", "__dict__", "__weakref__")  # a handle shares all but `_block`
 
-    def __init__(self, name: str, new_claim: Callable[[], _Claim],
-                 wait: float | None = None) -> None:
+    def __init__(self, name: str, new_claim: Callable[[], _Claim]) -> None:
         self.name = name
-        self._tries_once = wait == 0
         self._is_for_tasks = False  # it is a lock of tenure.aio
         self._block: _Claim | None = None  # the claim of a handle
         self._identity = _Identity()
@@ -46,12 +43,9 @@ class Holding:
         """Never false, because `with lock or nullcontext():` would then run without the lock."""
         if self._latest is None and self._block is None:
             block = "async with" if self._is_for_tasks else "with"
-            message = (f'the lock "{self.name}" was never acquired, and a truth test does not '
-                       f"acquire it: write `{block} lock:`, and catch tenure.LockTaken. Otherwise "
-                       "test `lock.held()`, or `lock is not None`")
-            if self._tries_once:
-                raise TypeError(message)
-            warnings.warn(message, RuntimeWarning, stacklevel=2)
+            raise TypeError(f'the lock "{self.name}" was never acquired, and a truth test does '
+                            f"not acquire it: write `{block} lock:`, and catch tenure.LockTaken. "
+                            "Otherwise test `lock.held()`, or `lock is not None`")
         return True
 
     def __eq__(self, other: object) -> bool:

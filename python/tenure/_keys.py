@@ -51,7 +51,7 @@ def _deleted(answer: _Json, is_prefix: bool) -> int:
 
 
 class _KeyCalls:
-    """What Client has in common with tenure_keys.Keys."""
+    """The calls of Client for keys."""
 
     def _begin_call(self, timeout: float | None) -> _Call:
         raise NotImplementedError

@@ -2,14 +2,12 @@
 from __future__ import annotations
 
 import http.client
-import ipaddress
 import json
 import os
 import threading
 
 from ._answers import _answer
-from ._connections import _Connection, _connect
-from ._errors import Error, _log
+from ._errors import Error
 
 
 class _Login:
@@ -17,7 +15,6 @@ class _Login:
 
     def __init__(self, user: str, password: str) -> None:
         self.token: str | None = None  # None: log in first. "": the servers have no users
-        self.expects_tls = False  # the client has a CA or an endpoint with TLS, and has not warned
         self._body = json.dumps({"name": user, "password": password}).encode()
         self._mutexes: dict[int, threading.Lock] = {}  # by process: a child may inherit one locked
 
@@ -30,7 +27,6 @@ class _Login:
         is_locked = mutex.acquire(timeout=connection.timeout)  # its owner's server may be down
         try:
             if self.token == refused:
-                self._warn_without_tls(connection)
                 self.token = self._ask(connection)
             return self.token
         finally:
@@ -41,15 +37,6 @@ class _Login:
         """Keep the successor of the token `sent`, unless another thread has a newer one."""
         if (fresh := response.getheader("Tenure-Token")) and self.token == sent:
             self.token = fresh
-
-    def _warn_without_tls(self, connection: _Connection) -> None:
-        _connect(connection, connection.timeout)
-        if (self.expects_tls and connection.sock.context is None and
-                not ipaddress.ip_address(connection.address[0].partition("%")[0]).is_loopback):
-            self.expects_tls = False
-            _log.warning("the password goes to %s:%d without TLS, so others on the network can "
-                         "read it: write https:// before that endpoint", connection.host,
-                         connection.port)
 
     def _ask(self, connection: http.client.HTTPConnection) -> str:
         connection.request("POST", "/v3/auth/authenticate", self._body)

@@ -8,14 +8,13 @@ import secrets
 import socket
 from typing import Callable
 
-from ._answers import _base64, _check_answer, _members_answer, _with_query
-from ._claims import _GIVE_UP_SECONDS
+from ._answers import _base64, _kind_answer, _members_answer, _with_query
 from ._connections import _connect
 from ._errors import Error, _Transient, _log
 from ._queue import _durable_holders, _keys_below
 from ._server_claims import _ServerClaim
 from ._sockets import _StreamResponse
-from ._threads import now
+from ._threads import _GIVE_UP_SECONDS, now
 
 # The check for the other kind of lock. src/common/locks/other_kind.h explains its rules and these
 # times.
@@ -23,11 +22,13 @@ _CHECK_TTL = 0.2
 _CHECK_QUEUE = 0.5
 _CHECK_REFUSALS_MAX = 20
 _CHECK_PAUSE = 0.05  # from one request to the next
+_CHECK_RESTART_PAUSE = 0.2  # the same during the members' restart wait
 _CHECK_PATIENCE = 1.0  # for one request. It doubles after each round of silent servers
 _CHECK_PATIENCE_MAX = 8.0
 _CHECK_ROUNDS_MAX = 4  # of silent servers. Then a plain lock is released, for other clients
 _CHECK_SILENCE = 5.0  # but no sooner than this
 _CHECK_LABEL = "check of a durable lock"
+_DENIALS = ("unauthorized", "forbidden")
 
 
 class _KindCheck:
@@ -42,6 +43,7 @@ class _KindCheck:
         self._failures, self._silent_since = 0, now()  # since the plain lock was last found held
         self._refusals = 0  # since the check of another client has last held that lock
         self._token, self._token_since = 0, 0.0  # of the plain lock's holder
+        self._has_announced = False  # that it waits for the end of the restart wait
         self._request_id = secrets.token_hex(16)
 
     def finds_keys(self, table: str | None) -> bool:
@@ -102,17 +104,29 @@ class _KindCheck:
         self._server = claim._endpoints.after_failure(self._server)
         self._connection = self._server.connect(claim._client.timeout)
 
-    def _skip(self, reason: str) -> bool:
-        """One of the two exceptions to the rule that silence does not mean "free" (Y6)."""
+    def _skip(self) -> bool:
+        """The only exception to the rule that silence does not mean "free" (Y6)."""
         if self._claim._has_met_other_kind:
-            raise _Transient("no_quorum", reason)
+            raise _Transient("no_quorum", "the store is stalled")
         _log.warning('"%s" is locked, but may also have a holder of the other kind of lock: the '
-                     "check for one got no answer (%s)", self._claim.name, reason)
+                     "check for one got no answer (the store is stalled)", self._claim.name)
         return False
 
+    def _await_restart_end(self) -> None:
+        """A plain lock from before the restart may still be in use. A try waits, too."""
+        claim = self._claim
+        if now() >= claim._wait_until and not claim._tries_once:
+            raise Error("timeout", f'"{claim.name}" could not be locked in time. Members that have '
+                                   "just started do not vote for one lease time")
+        if not self._has_announced:
+            _log.warning('"%s" waits for the end of the members\' restart wait, which lasts one '
+                         "lease time", claim.name)
+        self._has_announced, self._failures, self._silent_since = True, 0, now()
+        claim.released.wait(_CHECK_RESTART_PAUSE)
+
     def _call(self, path: str, body: dict | None = None, wait: float = 0.0,
-              read: Callable = _check_answer) -> dict:
-        """The answer is empty if the request is not offered or not permitted."""
+              read: Callable = _kind_answer) -> dict:
+        """The answer is empty if the request is not offered. A denial ends the claim."""
         self._renew_if_due()
         claim, connection = self._claim, self._connection
         patience = min(_CHECK_PATIENCE * 2 ** min(self._silent_rounds(), 10), _CHECK_PATIENCE_MAX)
@@ -137,6 +151,9 @@ class _KindCheck:
         except Error as error:
             if isinstance(error, _Transient) or error.code in ("held", "timeout"):
                 raise
+            if error.code in _DENIALS:
+                raise Error(error.code, f'"{claim.name}" may have a holder of the other kind of '
+                                        f"lock, and the check for one is denied: {error}") from None
             return {}
         finally:
             del connection.response_class
@@ -156,7 +173,7 @@ class _KindCheck:
             path = _with_query("/v1/durable", name=claim.name, table=table, stalled="1")
             answer = self._call(path, read=_members_answer)
         if answer.get("stalled"):
-            return self._skip("the store is stalled")
+            return self._skip()
         if "stalled" in answer:
             answer = self._ask_about_name("/v1/durable", table=table)
         claim._has_met_other_kind |= answer.get("in_use", False)
@@ -170,16 +187,18 @@ class _KindCheck:
         prefix = claim.name.encode() + b"/"
         queue = self._call("/v3/kv/range", {**_keys_below(prefix), "sort_target": "CREATE",
                                             "sort_order": "ASCEND"})
+        if not queue:
+            raise Error("forbidden", f'"{claim.name}" may have other holders than the caller, and '
+                                     "its keys can't be read: give the Client a login for them")
         own = {one.token for one in claim._outer_locks if one.table == ""}
         return any(one.token not in own for one in _durable_holders(prefix, queue.get("kvs", [])))
 
     def _ask_acceptors(self) -> bool | None:
-        """Below feature level 6 they can't be asked, and only the plain lock shows a holder."""
+        """Unless they show the name as free, the plain lock decides."""
         answer = self._ask_about_name("/v1/plain")
-        if answer.get("restarting") or (
-                not answer and self._silent_rounds() and not self._claim._has_met_other_kind and
-                self._call("/v1/status").get("restart_wait_ms")):
-            return self._skip("the members are in their restart wait")
+        if answer.get("restarting"):
+            self._await_restart_end()
+            return None
         if answer.get("in_use") is False:
             return False
         self._claim._has_met_other_kind |= answer.get("in_use", False)
@@ -203,7 +222,6 @@ class _KindCheck:
         """The token is 0 if no holder is known. An owner that has no client for the name may keep
         it for itself, as with --want."""
         who = self._ask_about_name("/v1/who", ask="1")
-        who = who or self._ask_about_name("/v1/who")  # 0.4.0 refuses `ask`
         token = who.get("token", 0)
         if who.get("holder", {}).get("label") == _CHECK_LABEL:
             token, self._refusals = 0, 0
@@ -224,9 +242,13 @@ class _KindCheck:
                 "name": claim.name, "label": _CHECK_LABEL, "request_id": self._request_id,
                 "ttl_ms": int(_CHECK_TTL * 1000), "wait_ms": int(wait * 1000)}, wait)
         except Error as error:
-            if error.code != ("timeout" if wait else "held"):
+            if error.code == ("timeout" if wait else "held"):
+                return None
+            if error.code not in _DENIALS or isinstance(error, _Transient):
                 raise _Transient(error.code, str(error)) from None
-            return None
+            if not claim._has_met_other_kind:
+                raise
+            grant = {}  # the next query may show the name as free
         if not grant:
             claim.released.wait(_CHECK_QUEUE if claim._has_met_other_kind else 0)
             return claim._has_met_other_kind

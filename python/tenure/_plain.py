@@ -2,14 +2,12 @@
 from __future__ import annotations
 
 import contextlib
-import functools
 import http.client
 import secrets
 import socket
 from typing import TYPE_CHECKING, Any, Callable
 
-from ._answers import _answer, _check_answer, _decode, _late_answer, _with_query
-from ._claims import _GIVE_UP_SECONDS
+from ._answers import _answer, _decode, _late_answer
 from ._connections import _Connection, _connect, _interruptible
 from ._durable import _QueuePlace
 from ._errors import Error, _GatewayError, LockTaken, _Transient, _log
@@ -19,7 +17,7 @@ from ._queue import _WRITER
 from ._server_claims import _RELEASE_SECONDS, _Home, _ServerClaim
 from ._servers import _PROBE_MIN, _Server
 from ._sockets import _StreamResponse
-from ._threads import _WAIT_MAX, _Thread, now
+from ._threads import _GIVE_UP_SECONDS, _WAIT_MAX, _Thread, now
 
 if TYPE_CHECKING:
     from ._client import Client
@@ -36,16 +34,8 @@ _HEAD_SECONDS_MAX = 4.0
 _ENDS_A_WAIT = {"forbidden", "held", "reserved", "timeout"}  # of a session, which has no status
 
 
-class _DurableInUse(Exception):
-    """A client that waits for a plain lock has found durable clients, and joins their queue."""
-
-
 class Lock(Holding):
     """A plain lock: see Client.lock()."""
-
-    def __init__(self, client, body, wait, on_lost):
-        super().__init__(body["name"], functools.partial(_LockClaim, client, body, wait, on_lost),
-                         wait)
 
 
 class _Session:
@@ -59,7 +49,6 @@ class _Session:
         self._period = _PROBE_MIN
         self._begun = self._line_at = self._probe_at = now()
         self._reserved: float | None = None  # the time for the probe that is due
-        self._reads_keys = False  # after the next probe, because the name has no owner
 
     def read(self, response: _StreamResponse) -> dict:
         """Returns the grant. Raises socket.timeout if the request is to be repeated."""
@@ -77,7 +66,6 @@ class _Session:
                 self._claim._waits = [*self._other_waits()[-_FORMER_WAITS_MAX:], self.id]
                 self._former.close()
                 self._period = min(max(event.get("remaining_ms", 0) / 4000, _PROBE_MIN), _SILENCE)
-                self._reads_keys = not event.get("remaining_ms")
                 response.stream.when_idle = self._when_idle
         raise ConnectionAbortedError("the member has ended the wait")
 
@@ -105,9 +93,6 @@ class _Session:
             self._claim._leave_if_unfit(self._period)
             if is_single and not self._is_still_queued():
                 raise socket.timeout("timed out")
-            if self._reads_keys:
-                self._reads_keys = False
-                self._claim._leave_if_durable(self._period)
         return min(self._reserved or self._probe_at + self._period, dead_at) - now()
 
     def _is_still_queued(self) -> bool:
@@ -140,15 +125,16 @@ class _LockClaim(_ServerClaim):
     All members may be slow, and a new connection takes several round trips. So the one to the
     lock's member stays open meanwhile, and the late answer of a renewal counts.
 
-    A lock that is not adoptable, as in a cluster of 0.5.0, can only follow a move.
+    A lock that is not adoptable can only follow a move.
 
     All its requests have one request_id, so a repetition takes over the wait or the lock. The id
     of a wait becomes that of its lock. So it is released only when the request_id is given up."""
 
     IS_PLAIN = True
+    _may_join = True  # the queue of the durable lock
 
     def __init__(self, client: Client, body: dict, wait: float | None,
-                 on_lost: Callable[[Holding], Any] | None, is_election: bool = False) -> None:
+                 on_lost: Callable[[Holding], Any] | None) -> None:
         super().__init__(client, body["name"], wait, on_lost)
         self.table = body["table"]
         self._body = {**body, "request_id": secrets.token_hex(16)}
@@ -161,9 +147,6 @@ class _LockClaim(_ServerClaim):
         self._may_be_adopted = False  # then a member may have it under an unknown id
         self._answer_seconds = 0.0  # how long the last answer has taken
         self._silence_seconds = 0.0  # the timeout of the last probe since then that got no answer
-        self._is_election = is_election
-        self._has_warned_of_plain = False
-        self._may_join = not is_election  # its key would block lock() of the same name
         self._reaches_store = True  # in the last check. Else no server may serve the queue
         self._place: _QueuePlace | None = None
         self._head_seconds = _HEAD_SECONDS
@@ -313,35 +296,14 @@ class _LockClaim(_ServerClaim):
                          "lock ends within the lease time. To keep it for the whole ttl, use "
                          "durable_lock()", self.name)
 
-    def _warn_of_plain_lock(self) -> None:
-        """Only the own member is asked, so that a failed one does not delay a new leader."""
-        if not self._is_election or self._outer_locks or self._has_warned_of_plain:
-            return
-        try:
-            who, _ = self._call(_with_query("/v1/who", name=self.name), None, self._step() / 2,
-                                _check_answer)
-        except (OSError, http.client.HTTPException, Error) as error:
-            _log.debug('the plain lock "%s" is not checked: %r', self.name, error)
-            return
-        if who.get("state", "free") != "free" and who["table"] != self.table:
-            self._has_warned_of_plain = True
-            _log.warning('"%s" is also held as a plain lock, which does not exclude lead(). So two '
-                         "programs may lead: use lead() in all of them, or `tenure lock --table "
-                         "leader`", self.name)
-
     def _finds_other_kind(self) -> bool:
-        if self._id is None:
-            return True
         self._warn_of_long_ttl()
-        self._warn_of_plain_lock()
         if "" in self._outer_tables:
             if _KindCheck(self).finds_other_holder():  # two such claims would wait for each other
                 raise LockTaken("held", f'"{self.name}" has other holders than the caller, so it '
                                         "can't be locked exclusively. Lock it outside of the "
                                         "durable lock")
             return False
-        if self._is_election:  # members answer for the default table if the request names none
-            return not self._outer_locks and _KindCheck(self).finds_keys(None)
         check = _KindCheck(self)
         is_in_use = check.finds_keys(self.table)
         self._reaches_store = check._silent_rounds() == 0
@@ -365,21 +327,9 @@ class _LockClaim(_ServerClaim):
         if self.place_lease != 0:
             self._wait_until = min(wait_until, now() + self._head_seconds)
         try:
-            with contextlib.suppress(_DurableInUse):  # the claim then has no id
-                super()._ask_at(server)
+            super()._ask_at(server)
         finally:
             self._wait_until = wait_until
-
-    def _leave_if_durable(self, timeout: float) -> None:
-        """Durable locks are granted during the restart wait, and would pass this waiter (Y7)."""
-        if not self._may_join or self.place_lease != 0 or "" in self._outer_tables:
-            return
-        path = _with_query("/v1/durable", name=self.name, table=self.table)
-        with contextlib.closing(self._server.connect(timeout)) as connection, \
-                contextlib.suppress(OSError, http.client.HTTPException, Error):
-            if self._post(connection, path, None)[0].get("in_use"):
-                self._has_met_other_kind = True
-                raise _DurableInUse
 
     def _reach_head(self) -> bool:
         self.expect_here("wait")
@@ -578,7 +528,7 @@ class _LockClaim(_ServerClaim):
                     return True
                 except (OSError, http.client.HTTPException, _Transient) as error:
                     _log.debug('the wait for the lock "%s" is not ended: %r', self.name, error)
-                except Error:  # it has ended already, or the member is of release 0.5.0 or older
+                except Error:  # it has ended already
                     break
             server = next(self._endpoints.each(but=server), server)
         return False

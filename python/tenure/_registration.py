@@ -10,10 +10,9 @@ from typing import TYPE_CHECKING, NoReturn
 
 from ._answers import _answer
 from ._calls import _Call
-from ._claims import _GIVE_UP_SECONDS
 from ._errors import Error, _log
 from ._registration_rules import _Health, _Outcome, _Phase, _RegistrationRules, _Step
-from ._threads import _Latch, _OfProcess, _Thread, _ended, _per_process, now
+from ._threads import _GIVE_UP_SECONDS, _Latch, _OfProcess, _Thread, _ended, _per_process, now
 from ._transactions import _Transaction
 from ._ttl import _TTL_MAX
 from ._values import MISSING, Delete, Put, _bytes, _Json, _pair, _quoted, _range

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import contextlib
 import http.client
+import ipaddress
 import itertools
 import math
 import socket
@@ -13,6 +14,7 @@ from ._answers import _Settings
 from ._connections import _Connection, _Pool, _connect
 from ._dialer import _Dialer
 from ._errors import _AskAgain, Error, _Transient
+from ._login import _Login
 from ._sockets import _Tls
 from ._threads import now
 
@@ -24,10 +26,25 @@ _FIT_PROBES = ("/readyz/majority", "/readyz/non_learner")
 _FOR_LOCKS = {b"[-]node", b"[-]latest-data", b"[-]majority", b"[-]data-dir"}  # checks of /readyz
 
 
+def _is_loopback(host: str) -> bool:
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
+
+
+def _servers_of(endpoints: str, tls: _Tls | None, login: _Login | None) -> list[_Server]:
+    """If one endpoint has https://, then those on other machines have TLS unless they have http://.
+    Else a missing scheme would expose the password."""
+    names = [one.strip() for one in endpoints.split(",")]
+    has_https = any(one.lower().startswith("https://") for one in names)
+    return [_Server(one, tls, login, has_https) for one in names]
+
+
 class _Server:
     """One server: how to connect to it."""
 
-    def __init__(self, endpoint, tls, login=None):
+    def __init__(self, endpoint, tls, login=None, has_https=False):
         try:
             url = urllib.parse.urlsplit(endpoint if "//" in endpoint else f"//{endpoint}")
             is_valid = url.scheme in ("", "http", "https") and url.hostname and url.port
@@ -35,7 +52,7 @@ class _Server:
             is_valid = False
         if not is_valid:
             raise ValueError(f'"{endpoint}" is not an endpoint: write HOST:PORT')
-        if url.scheme == "https" and tls is None:
+        if tls is None and (url.scheme == "https" or has_https and not _is_loopback(url.hostname)):
             tls = _Tls()
         self.endpoint = endpoint
         self._login = login

@@ -23,6 +23,9 @@ _CLOCK = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 _WAIT_MAX = 86400.0
 _SIGNAL_DELAY_MAX = 0.1  # until a signal handler runs, while the main thread waits
 
+# A caller that gives up a wait stays so many seconds for the server to confirm it.
+_GIVE_UP_SECONDS = 1.0
+
 
 def now():
     return time.clock_gettime(_CLOCK)
@@ -157,6 +160,7 @@ class _ForkGate:
 _openssl = _per_process(_ForkGate)
 _exiting = _Latch()  # the interpreter runs its exit functions
 _running: set[_Claim] = set()  # the claims whose thread runs, here or in an ancestor
+_last_finish = [-math.inf]  # when the thread of a released claim has last ended
 _sockets: weakref.WeakSet[_Socket] = weakref.WeakSet()
 
 
@@ -179,14 +183,20 @@ def _ended(code: str, message: str) -> BaseException:
 
 def _at_exit() -> None:
     """Give up all waits. Release the locks too, unless a daemon thread may still work under one:
-    then they end with their time."""
+    then they end with their time. Hundreds of claims need longer than one, so the exit waits as
+    long as the servers keep confirming some."""
     _exiting.set()
     is_alone = all(isinstance(thread, _Thread) or thread is threading.current_thread()
                    for thread in threading.enumerate())
+    began = now()
     ends = [(claim, now() + claim.release()) for claim in list(_running)
             if is_alone or not claim.held()]
     for claim, end in ends:
-        claim.finished.wait(end - now())
+        while claim.is_here() and not claim.finished.is_set:
+            extended = min(_last_finish[0] + _GIVE_UP_SECONDS, began + claim.release_seconds)
+            if (left := max(end, extended) - now()) <= 0:
+                break
+            claim.finished.wait(left)
 
 
 def _in_child() -> None:

@@ -33,7 +33,7 @@ class _Follower:
 
         list --> open a stream at `_next` --> check <--> listen
          ^          ^---- it fails, or is overdue ----------|
-         '--------------- a compaction, or the store has gone back
+         '--------------- a compaction, or the store has gone back or is another one
 
     Silence on a stream proves nothing. So a *check* reads the range linearizably at the same
     endpoint: on each new stream, and after each silent `timeout`. If a key has changed at `_next`
@@ -43,6 +43,7 @@ class _Follower:
     W1  `_next` passes a revision only if all changes up to it were delivered.
     W2  Only a linearizable read can show that the store has gone back.
     W3  A new stream delivers nothing before such a read has succeeded.
+    W4  All pages, messages and reads that count are from one cluster.
     """
 
     def __init__(self, call: _Call, keys: _Json, revision: int) -> None:
@@ -56,6 +57,7 @@ class _Follower:
         self._reports_compactions = revision != 0
         self._next = revision  # the first revision that is not delivered. 0: list the keys
         self._reported = 0  # the highest revision that the store has reported
+        self._cluster = 0  # the id of the store's cluster. 0: not known yet
         self._count: int | None = None  # of the keys at the revision before `_next`, if known
         self._check_at = self._search_at = 0.0
         self._overdue_at = math.inf
@@ -114,14 +116,23 @@ class _Follower:
 
     def _begin_anew(self, error: Compacted) -> None:
         has_lost_changes = self._next != 0
-        self._next, self._reported, self.current_at = 0, 0, -math.inf
+        self._next, self._reported, self._cluster, self.current_at = 0, 0, 0, -math.inf
         _log.info("the watch lists its keys anew: %s", error)
         if self._reports_compactions and has_lost_changes:
             self._deliver([error])
 
+    def _expect_same_cluster(self, answer: _Json) -> None:
+        """W4"""
+        cluster = int(answer.get("header", {}).get("cluster_id", 0))
+        self._cluster = self._cluster or cluster
+        if cluster not in (0, self._cluster):
+            raise Compacted("compacted", "the store is now that of another cluster: it was "
+                            "restored or replaced, or the endpoints belong to different clusters")
+
     def _list(self) -> None:
         revision = count = 0
         for page in self.call.pages(self._keys):
+            self._expect_same_cluster(page)
             if revision == 0:
                 revision, read_at = _revision(page), now()
                 self._deliver([Event(LIST_BEGIN, "", b"", revision)])
@@ -213,6 +224,7 @@ class _Follower:
             # A read logs in again, or raises the refusal if that is final.
             self.call.read_at({**self._keys, "count_only": True}, server, _Limit(self.call.step))
             raise _Transient("store", _printable(result.get("cancel_reason", "it ends the stream")))
+        self._expect_same_cluster(result)
         self._reported = max(self._reported, _revision(result))
         if result.get("created"):
             self._check(server)  # W3
@@ -258,6 +270,7 @@ class _Follower:
             fields = {"min_mod_revision": self._next, "limit": 1, "keys_only": True}
             self._plan_search(self._count)
         answer = self.call.read_at({**self._keys, **fields}, server, limit)
+        self._expect_same_cluster(answer)
         revision, count = _revision(answer), int(answer.get("count", 0))
         if revision < self._reported:  # W2
             raise Compacted("compacted", f"the store has gone back from revision {self._reported} "
@@ -291,9 +304,9 @@ class Watch:
     the watch leaves a frozen or isolated member, and a stream that does not bring the present state
     of a key. While it may be out of date, it retries, and logs a warning.
 
-    If its next changes are compacted, or the store has gone back, the watch lists the keys anew
-    from LIST_BEGIN on. A watch that began at a revision raises Compacted before that. Any other
-    Error is final, and each further call repeats it.
+    If its next changes are compacted, the store has gone back, or another cluster answers, the
+    watch lists the keys anew from LIST_BEGIN on. A watch that began at a revision raises Compacted
+    before that. Any other Error is final, and each further call repeats it.
     """
 
     def __init__(self, follower: _Follower) -> None:

@@ -8,6 +8,7 @@ import http.client
 import json
 import math
 import os
+import secrets
 import socket
 import weakref
 
@@ -98,13 +99,26 @@ def _is_not_done(text: bytes, status: int) -> bool:
             any(part in message for part in _NOT_DONE_TEXTS))
 
 
+def _is_refusal_of_proxy(text: bytes, status: int) -> bool:
+    """A proxy would refuse each copy alike. The four other statuses may pass."""
+    if status // 100 != 4 or status in (401, 404, 408, 429):
+        return False
+    with contextlib.suppress(ValueError, AttributeError):  # it is no error object
+        return json.loads(text).get("code") not in range(1, 17)
+    return True
+
+
 def _outcome_of(step: _Step, error: Error, text: bytes, status: int) -> _Outcome:
     """What an answer without a result says about its request."""
     if step is not _Step.PLAIN and (
             status == 501 or status == 404 and b"lease not found" not in text):
         return _Outcome.NO_PATH
     if not _is_not_done(text, status):  # a proxy that refuses an opening may pass a plain write
-        return _Outcome.FINAL if step is _Step.OPEN and status < 500 else _Outcome.SILENCE
+        is_final = (status < 500 if step is _Step.OPEN else
+                    step is not _Step.PLAIN and _is_refusal_of_proxy(text, status))
+        return _Outcome.FINAL if is_final else _Outcome.SILENCE
+    if status == 404 and b"lease not found" in text:
+        return _Outcome.NO_LEASE
     if step is not _Step.PLAIN and str(error).endswith("the session has ended"):
         return _Outcome.ENDED
     if isinstance(error, _LoginNeeded):
@@ -143,7 +157,7 @@ class _Write:
         self._error = Error("", "")  # of the last answer without a result
 
     def run(self) -> _Json:
-        self._writer.begin()
+        self._writer.begin(secrets.randbits(32))
         try:
             return self._call._repeat(self._attempt)
         except Error as error:
@@ -180,6 +194,8 @@ class _Write:
             raise self._unknown_here(error)
         if step is _Step.NEXT and not isinstance(error, _Transient):
             error = _Transient("busy", _reason(self._server, error))
+        if step is _Step.NOT_DONE and isinstance(error, _Transient):  # no further round may follow
+            error = Error("timeout", _reason(self._server, error))
         raise error
 
     def _log_in(self, login: _Login, connection: _Connection, refused: str | None) -> None:
@@ -264,6 +280,9 @@ class _Write:
         except Error as error:
             self._error = error
             outcome = _outcome_of(step, error, text, response.status)
+        if outcome is _Outcome.FINAL and isinstance(self._error, _Transient):  # of a proxy
+            self._error = Error("too_large" if response.status == 413 else "forbidden",
+                                _reason(self._server, self._error))
         if outcome is _Outcome.NO_PATH:
             self._error = Error("store", "it has no sessions, so it can't report the result")
         return _Outcome.FINAL if outcome is _Outcome.LOGIN and self._login is None else outcome

@@ -18,14 +18,13 @@ from typing import Any, Callable, Iterable, TypeVar
 
 from . import _client, _keys, _watch
 from ._calls import _Call
-from ._claims import _GIVE_UP_SECONDS
 from ._durable import DurableLock
 from ._environment import _options_of_environment
 from ._errors import Error, _check_seconds
 from ._plain import Lock
 from ._queue import Holder
 from ._registration import _Keeper
-from ._threads import _WAIT_MAX, now
+from ._threads import _GIVE_UP_SECONDS, _WAIT_MAX, now
 from ._transactions import _Transaction
 from ._values import Delete, Event, Guard, Listing, Pair, Put, _revision
 from ._workers import _in_worker

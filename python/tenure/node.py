@@ -71,7 +71,6 @@ _IO = -20
 _NOT_MEMBER = -43
 _READ_LATEST = 1
 _RESULT_LOST = 2       # in tn_proposal_result.repeated
-_CHOSEN_IDS_LEVEL = 2  # the feature level from which a program may choose once-only ids
 _POLL_SECONDS = 0.05   # for a name that a client of this node uses
 _ROLES = {1: "follower", 2: "learner", 3: "voter"}
 
@@ -204,7 +203,6 @@ _FUNCTIONS = {
     "tn_node_who_sized": (_int, _pointer, _text, _text, _pointer),
     "tn_node_members_sized": (_int, _pointer, _pointer),
     "tn_node_is_ready": (ctypes.c_bool, _pointer),
-    "tn_node_feature_level": (_u32, _pointer),
     "tn_node_member_remove_why": (_int, _pointer, _text, _u32, _u64, _pointer, _size),
     "tn_node_member_add_why": (_int, _pointer, _text, _text, _u64, _pointer, _size),
     "tn_node_member_cancel": (_int, _pointer, _text, _u64, _pointer, _size),
@@ -262,10 +260,8 @@ def _load_library(name: str) -> ctypes.CDLL:
 @functools.lru_cache(maxsize=None)
 def _library():
     library = _load_library("libtenure.so.0")
-    # Version 0.1.0 has only tn_version().
-    get_version = getattr(library, "tn_library_version", library.tn_version)
-    get_version.restype = _text
-    version = get_version().decode()
+    library.tn_library_version.restype = _text
+    version = library.tn_library_version().decode()
     if list(map(int, version.split("."))) < list(map(int, _VERSION.split("."))):
         raise ImportError(f"libtenure.so has version {version}, and tenure.node needs "
                           f"{_VERSION} or a later one: install that library")
@@ -863,7 +859,7 @@ class NodeLock(Holding):
     """A lock of a node: see Node.lock(). The library renews it."""
 
     def __init__(self, node, name, wait, table):
-        super().__init__(name, functools.partial(_NodeClaim, node, name, wait, table), wait)
+        super().__init__(name, functools.partial(_NodeClaim, node, name, wait, table))
 
 
 class _Waiters:
@@ -1344,14 +1340,14 @@ def _machine_struct(machine: Any, adapter_of: Callable[[Any], _Adapter]) -> Any:
         finally:
             _executing.node = former
 
-    has_files = hasattr(machine, "pin_files") or hasattr(machine, "load_files")
-    if not has_files and hasattr(machine, "commit") and hasattr(machine, "covered"):
-        _log.warning("commit() and covered() are called only with pin_files() and load_files()")
+    for_files = [name for name in ("commit", "covered", "pin_files", "load_files")
+                 if callable(getattr(machine, name, None))]
     names = ["execute", *(["save", "load"] if hasattr(machine, "save") else [])]
-    if has_files:
+    if for_files:
         names += ["commit", "covered", "pin_files", "load_files"]
         if missing := [f"{name}()" for name in names if not hasattr(machine, name)]:
-            raise TypeError(f"a machine with files also needs {', '.join(missing)}")
+            raise TypeError(f"a machine with {for_files[0]}() keeps its state in files, and also "
+                            f"needs {', '.join(missing)}. Otherwise rename that method")
         names += [name for name in ("unpin_files", "load") if hasattr(machine, name)]
     names += ["stall_reason", *(["prepare_value"] if hasattr(machine, "prepare_value") else [])]
     names += ["digest"] if callable(getattr(machine, "digest", None)) else []
@@ -1396,8 +1392,6 @@ class _Proposer:
         """Returns the library's error."""
         if proposal.options.client or proposal.options.register_client:
             return self._repeat(None, proposal, reply)
-        if self._node._handle.call(_library().tn_node_feature_level) < _CHOSEN_IDS_LEVEL:
-            return self._call(proposal, reply)
         try:
             session = self._idle.pop()
         except IndexError:

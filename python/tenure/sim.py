@@ -91,7 +91,7 @@ def _close(machine: Any) -> None:
 
 def _execute(machine: Any, value: bytes, slot: int) -> Any:
     result = machine.execute(value)
-    if hasattr(machine, "commit"):
+    if hasattr(machine, "pin_files"):
         with contextlib.suppress(node.RolledBack):
             machine.commit(slot)
     return result
@@ -311,9 +311,7 @@ def run(make: Callable[[str], Any], draw: Callable[[random.Random], Any],
         sample = make(directory)
         machine = node._machine_struct(sample, simulation.members.__getitem__)
         _close(sample)
-    if hasattr(sample, "covered") and not hasattr(sample, "pin_files"):
-        raise TypeError("a machine with covered() also needs pin_files() and load_files()")
-    if digest is None and not _has_digest(sample) and hasattr(sample, "covered"):
+    if digest is None and not _has_digest(sample) and hasattr(sample, "pin_files"):
         raise TypeError("a machine with files needs a digest: its attributes have its directory")
     options = _Options(
         machine=ctypes.addressof(machine), invariant=_INVARIANT(simulation.invariant),

@@ -72,7 +72,7 @@ try {
     an_exception_releases_the_lock(client);
     a_move_passes_the_lock_on(client);
     options_are_used_and_checked(client);
-    LockGuard guard = *LockGuard::acquire(client, "/app/forced");
+    LockGuard guard = *LockGuard::acquire(client, "/locks/app/forced");
     tn_client_close(client);
     a_loss_is_reported(std::move(guard));
     return 0;

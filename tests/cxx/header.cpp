@@ -338,6 +338,9 @@ void a_result_that_is_too_long_is_an_error(void **)
         assert_error(reply.error(), TN_ERROR_TOO_LARGE, "was executed");
         assert_true(reply.error().was_executed());
     }
+    tn_propose_options plain{};
+    plain.without_machine = 1;
+    assert_true(group.propose("d", plain).get()->bytes.empty());
     assert_int_equal(*group.read([&] { return machine->text.size(); }).get(),
                      TN_RESULT_BYTES_MAX + 2);
     std::string huge(TN_VALUE_BYTES_MAX + 1, 'x');

@@ -460,7 +460,10 @@ static bool propose(struct step *step)
     if (step->member->phase != TN__LEASE_ACCEPTING || ballot->is_proposed != 0) {
         return false;
     }
-    tn__lease_lock_propose(&step->lock, &step->proposer, !is_mutant(step, ACCEPT_LACKS_TAG));
+    tn__lease_lock_propose(&step->lock, &step->proposer);
+    if (is_mutant(step, ACCEPT_LACKS_TAG) && !tn__lease_is_adopting(&step->proposer)) {
+        step->lock.proposed_tag = 0;
+    }
     *ballot = (struct ballot){.is_proposed = 1,
                               .tag = (uint8_t)tn__lease_lock_proposed(&step->lock, &step->proposer),
                               .adopts = claims_adoption(step),

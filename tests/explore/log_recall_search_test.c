@@ -76,7 +76,6 @@ static struct bounds {
     uint32_t disturbances;
 } bounds;
 
-static const uint32_t level = TN_FEATURE_RECALLS;
 static enum mutant mutant;
 static uint32_t broken; /* the number of an invariant; 0: none */
 static size_t log_bytes;
@@ -180,7 +179,7 @@ static void open_log(struct state *state, uint32_t member, bool is_new_process)
     const struct tn_log_options options = options_of(member, state->history.starts[member]);
     memset(state->logs[member], 0, log_bytes);
     struct tn_log *log = tn_log_init(state->logs[member], &options, &recovered, TN_SECOND);
-    tn__log_follow_level(log, &level);
+    tn__log_use_recalls(log);
     if (mutant == OPENING_FORGETS) {
         log->forwarding[FOLLOWER].taken_stamp = 0;
     }

@@ -65,10 +65,11 @@ static void compare_for_etcd(const char *text, size_t length, size_t before_zero
 }
 
 /* Equal texts also show that the keys are in the same order. */
-static void compare_answer(const char *text, size_t length, size_t load_flags, size_t dump_flags)
+static void compare_answer(const char *text, size_t length, size_t before_zero, size_t load_flags,
+                           size_t dump_flags)
 {
     json_t *own = tn__json_load_answer(text, length, load_flags);
-    json_t *other = json_loadb(text, length, load_flags, NULL);
+    json_t *other = before_zero == length ? json_loadb(text, length, load_flags, NULL) : NULL;
     tn_assert(other != NULL ? json_equal(own, other) : own == NULL);
     char *own_text = tn__json_dump(own, dump_flags);
     char *other_text = json_dumps(other, JSON_COMPACT | dump_flags);
@@ -86,14 +87,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size == 0) {
         return 0;
     }
-    compare_answer((const char *)data, size, 0, JSON_ENSURE_ASCII);
-    compare_answer((const char *)data, size, JSON_ALLOW_NUL, 0);
-    if (size / 2 > TN_STORE_TXN_OPS_MAX) { /* it may have an array that no request may have */
-        return 0;
-    }
     /* No JSON has a zero byte, but jansson overlooks one after a number or a word. */
     const uint8_t *zero = memchr(data, 0, size);
     size_t before_zero = zero != NULL ? (size_t)(zero - data) : size;
+    compare_answer((const char *)data, size, before_zero, 0, JSON_ENSURE_ASCII);
+    compare_answer((const char *)data, size, before_zero, JSON_ALLOW_NUL, 0);
+    if (size / 2 > TN_STORE_TXN_OPS_MAX) { /* it may have an array that no request may have */
+        return 0;
+    }
     compare_strict((const char *)data, size, before_zero);
     compare_for_etcd((const char *)data, size, before_zero);
     return 0;

@@ -27,7 +27,7 @@ REMOVE = DOCKER.inline("docker stop tenure && docker rm tenure")
 UNPRIVILEGED = DOCKER.inline("--user 65532:65532")
 NO_CAPABILITIES = DOCKER.inline("--cap-drop ALL")
 PORTS = (2379, 22379, 32379)
-NEEDED_WARNINGS = ("without TLS", "data directory /data is new")
+NEEDED_WARNINGS = ("without TLS",)
 
 
 def eventually(holds, otherwise):
@@ -91,7 +91,7 @@ def a_single_server_keeps_its_data():
     expect_value("kept", 2379)
     shell(REMOVE + "\n" + RUN)
     expect_value("kept", 2379)
-    expect_warnings(NEEDED_WARNINGS[0])
+    expect_warnings(*NEEDED_WARNINGS)
     expect(next_token() > token, "the fencing tokens have restarted")
 
 

@@ -29,12 +29,12 @@ END
 shift
 """
 AS_CHILD = START + """
-"$@" lock --timeout 60s job -- sh job
+"$@" lock --timeout 60s --linger 1s job -- sh job
 status=$?
 [ ! -e orphan ] || [ ! -e "/proc/$(cat orphan)" ] || echo "the orphan lives"
 kill $!; wait; exit $status
 """
-AS_FIRST = START + 'exec "$@" lock --timeout 60s job -- sh job'
+AS_FIRST = START + 'exec "$@" lock --timeout 60s --linger 1s job -- sh job'
 suite = tap.Suite()
 
 

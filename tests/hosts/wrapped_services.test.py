@@ -170,7 +170,7 @@ def timer_unit():
     machine.write("/etc/default/tenure", CRON_JOB.inline("TENURE_LINGER=infinity") + "\n")
     check("the unit waits for a background process",
           succeeds("(sleep 6; touch /srv/late) &") and machine.path("/srv/late").exists())
-    sh("tenure lock --detach --ttl 1m nightly")
+    sh("tenure lock --detach --durable --ttl 1m nightly")
     check("a job that runs elsewhere does not fail the unit", succeeds("exit 3"))
 
 

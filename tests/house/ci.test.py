@@ -35,6 +35,9 @@ def check(name, status, last, broken="", failing=""):
     suite.check(f"ci_{name}", done.returncode == status and steps == STEPS
                 and done.stdout.endswith(f"\n{last}\n")
                 and all(f"output of {step}\n" in done.stdout for step in STEPS), done.stdout)
+    if step := broken or failing:
+        end = done.stdout.split("make llhttp: status")[1]
+        suite.check(f"ci_{name}_and_repeats_its_end", f"output of {step}\n" in end, end)
 
 
 suite = tap.Suite()

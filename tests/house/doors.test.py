@@ -56,9 +56,8 @@ def faults_of(pages):
         return
     for title, door in doors.items():
         yield from faults_of_door(pages, title, door)
-    entries, _, former = pages[INDEX].partition("## Pages that older programs name")
-    listed = [DOORS, INDEX, *sum(doors.values(), []), *targets(INDEX, f"^[-|] {LINK}", entries),
-              *targets(INDEX, LINK, former)]
+    listed = [DOORS, INDEX, *sum(doors.values(), []),
+              *targets(INDEX, f"^[-|] {LINK}", pages[INDEX])]
     for page in pages:
         if page.startswith("docs/") and listed.count(page) != 1:
             yield f"{page} must be listed once, in a door or in {INDEX}"

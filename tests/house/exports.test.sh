@@ -29,10 +29,11 @@ report 1 $? are_those_of_the_list
 
 # Each declaration is TN_EXPORT <type> <name>(...; the name is the word before the first bracket.
 declared_in() {
-    cc -E -P -DTN_FIRST_SYMBOLS -DTENURE_EXPORT_H -Iinclude "include/tenure/$1" | tr '\n' ' ' |
+    cc -E -P -DTENURE_EXPORT_H -Iinclude "include/tenure/$1" | tr '\n' ' ' |
         grep -oE 'TN_EXPORT [^(;]*\(' | sed 's/ *($//; s/.*[ *]//' | LC_ALL=C sort -u
 }
-declared_in tenure.h >"$scratch/declared"
+# tn_version() is inline, and is also exported for bindings.
+{ declared_in tenure.h; echo tn_version; } | LC_ALL=C sort >"$scratch/declared"
 sed 's/@@.*//' "$scratch/listed" | LC_ALL=C sort | diff "$scratch/declared" - >"$scratch/said"
 report 2 $? are_declared_and_what_is_declared_exists
 
@@ -48,9 +49,7 @@ report 3 $? of_the_simulator_are_those_of_its_list libtenure-sim
 has_its_list libtenure-client >"$scratch/said"
 report 4 $? of_the_client_are_those_of_its_list libtenure-client
 
-# This library has no symbols of 0.1.0, so it exports a TN_SIZED function only as tn_NAME_sized.
-declared_in client.h | grep -v '_sized$' >"$scratch/declared"
-sed 's/_sized$//' "$scratch/listed" | LC_ALL=C sort | diff "$scratch/declared" - >"$scratch/said"
+declared_in client.h | diff - "$scratch/listed" >"$scratch/said"
 report 5 $? of_the_client_are_those_of_its_header libtenure-client
 
 echo 1..5

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""The public headers stay compatible with each release, and tools/interface.py detects each kind of
-break."""
+"""The public headers stay compatible with the last release, and tools/interface.py detects each
+kind of break."""
 # build: plain
 import pathlib
 import re
@@ -25,16 +25,22 @@ BREAKS = {
                                  "have padding"),
     "a_frozen_struct_that_grows": (r"(struct tn_leader \{.*?)\n\};", r"\1 uint64_t more;\n};",
                                    "uint64_t more"),
+    "a_flag_that_moves_the_reserve": (r"(struct tn_write \{.*?)(bool reserved)",
+                                      r"\1bool more; \2", "tn_write"),
+    "a_flag_in_front_of_others": (r"(bool is_conditional;.*?bool reserved\[)4",
+                                  r"bool more; \g<1>3", "bool more"),
     "a_renamed_field": (r"uint32_t members_count;", "uint32_t count;", "field members_count"),
     "a_removed_function": (r"void tn_node_stop\(.*?;", "", "Removed function"),
     "another_parameter": (r"(tn_group_hold\(.*?)uint64_t", r"\1uint32_t", "tn_group_hold"),
     "another_value_of_an_enum": (r"TN_ROLE_VOTER,", "TN_ROLE_VOTER = 9,", "TN_ROLE_VOTER"),
+    "another_number_of_an_error": (r"TN_ERROR_BUSY = -3", "TN_ERROR_BUSY = -99", "TN_ERROR_BUSY"),
+    "a_renamed_inline_function": (r"tn_version\(", "tn_more(", "Removed function"),
     "a_field_in_front_of_a_pair": (r"struct tn_pair \{", r"\g<0> int64_t more;", "int64_t more"),
     "a_field_after_the_pair_of_an_event": (r"struct tn_pair pair;", r"\g<0> int more;", "int more"),
     "a_removed_function_of_the_client": (r"int tn_watch_fd\(.*?;", "", "Removed function"),
     "another_value_of_a_macro": (r"TN_IF_ANY \(-1\)", "TN_IF_ANY (-2)", "TN_IF_ANY has changed"),
     "another_text_of_a_macro": (r'"log/"', '"logs/"', "TN_GROUP_LEASE_PREFIX"),
-    "a_removed_macro": (r"#define TN_LOG_INFO ", "#define TN_MORE ", "TN_LOG_INFO is lost"),
+    "a_removed_macro": (r"#define TN_IF_ANY ", "#define TN_MORE ", "TN_IF_ANY is lost"),
     "a_renamed_method": (r" held\(\)", " is_held()", "LockGuard:: [[nodiscard]] bool held()"),
 }
 HEADER = """#include <string>
@@ -72,28 +78,34 @@ def grown(text):
     text = changed(text, "TN_MESSAGE_KINDS_END,", r"TN_MESSAGE_MORE, \g<0>")
     for name in ("TN_VERSION_MINOR ", "TN_FEATURE_LEVEL ", 'TN_VERSION_TEXT "'):
         text = changed(text, name, r"\g<0>1")
-    text = changed(text, "TN_IF_MISSING 0", "TN_IF_MISSING (1 - 1)")
+    text = changed(text, r"TN_IF_ANY \(-1\)", "TN_IF_ANY (1 - 2)")
+    text = changed(text, '"out of memory"', '"the text of an error may change"')
     return text + "int tn_node_more(struct tn_node *node);\n#define TN_MORE 1\n"
 
 
+def symbols_in_released_versions(then):
+    last = tuple(int(re.search(rf"TN_VERSION_{part} (\d+)", then)[1])
+                 for part in ("MAJOR", "MINOR"))
+    maps = "".join(path.read_text() for path in interface.ROOT.glob("packaging/*.map"))
+    return {name for major, minor, body in re.findall(r"(\d+)\.(\d+) \{([^}]*)\}", maps)
+            if (int(major), int(minor)) <= last for name in re.findall(r"(tn_\w+);", body)}
+
+
 def main(folder):
-    releases = interface.releases()
-    first = releases["afc5a8d9"]
-    listed = (interface.ROOT / "packaging/libtenure.map").read_text().partition("local:")[0]
-    difference = set(re.findall(r"(tn_\w+);", listed)) ^ \
-        set(re.findall(r"^(?!static|typedef) ?\w[\w *]*\b(tn_\w+)\(", first, re.MULTILINE))
-    suite.check("the_first_version_has_the_symbols_of_afc5a8d9", not difference, difference)
+    then = interface.without_removed(interface.last_record().read_text())
+    released = symbols_in_released_versions(then)
+    added = released - set(re.findall(r"(tn_\w+) ?\(", then))
+    suite.check("a_released_version_gets_no_new_symbol", released and not added, added)
     found = interface_cxx.declarations_of(HEADER)
     suite.check("finds_the_public_declarations_of_cxx", found == DECLARATIONS, found)
     if not shutil.which("abidiff"):
         suite.skip("interface", "it needs abidiff, of the package abigail-tools")
         return suite.finish()
     now = interface.interface_of(interface.ROOT / "include")
-    for commit, then in releases.items():
-        found = interface.breaks(then, now, folder)
-        suite.check(f"is_compatible_with_{commit}", not found, "\n".join(found))
+    found = interface.breaks(then, now, folder)
+    suite.check("is_compatible_with_the_last_release", not found, "\n".join(found))
     found = interface.breaks(now, grown(now), folder)
-    suite.check("allows_appended_fields_constants_and_functions", not found, "\n".join(found))
+    suite.check("allows_additions_and_new_texts_of_errors", not found, "\n".join(found))
     for name, (pattern, replacement, words) in BREAKS.items():
         found = "\n".join(interface.breaks(now, changed(now, pattern, replacement), folder))
         suite.check(f"refuses_{name}", words in found, found)

@@ -5,6 +5,8 @@ tools/tidy.py checks that the target file of a link exists. This test checks the
 and the file names in text, code spans and code blocks. A name counts as a project file if it starts
 with one of FOLDERS, or has the suffix of a source or a page. A name that is not a path from the
 root must be the end of such a path: `node.h`, `tenure/node.h`.
+
+Each page that a message, a header or a shipped file names must exist, too.
 """
 import fnmatch
 import os
@@ -23,9 +25,8 @@ SUFFIXES = (".c", ".h", ".py", ".sh", ".md", ".patch", ".cmake", ".html")
 ELSEWHERE = {"tenure_core.c", "tenure_core.h", "err.h", "inttypes.h", "stdio.h", "string.h",
              "signal.h", "unistd.h", "poll.h", "stdlib.h", "elect.c",
              "tenure-VERSION-playground.html"}
-# Files of former releases, which the pages about an upgrade may name.
-FORMER = {"tenure.py", "tenure_keys.py", "tenure_node.py", "tenure_sim.py"}
-UPGRADE_PAGES = ("CHANGELOG.md", "docs/start/install.md")
+# Files of former releases, which the changelog may name.
+FORMER = {"tenure.py", "tenure_keys.py", "tenure_node.py", "tenure_sim.py", "tenure/former.h"}
 NAME = re.compile(r"(?<![\w./*$<>{}-])(?:<(?=[\w/]+\.h>))?([\w*][\w./*@-]*)")
 LINK = re.compile(r"\]\(([^)\s]*)\)")
 
@@ -90,12 +91,20 @@ def faults_of(root):
     faults = {}
     for name in sorted(path for path in paths if path.endswith(".md")):
         faults[name] = []
-        known = paths | FORMER if name in UPGRADE_PAGES else paths
+        known = paths | FORMER if name == "CHANGELOG.md" else paths
         for number, line, fenced in lines_of(root / name):
             found = [*missing_files(known, line)]
             found += [] if fenced else missing_anchors(root / name, line)
             faults[name] += [f"{name}:{number}: {fault}" for fault in found]
     return faults
+
+
+def pages_missing_for_sources(root):
+    return [f"{file.relative_to(root)}: {page}"
+            for folder in ("src", "include", "python", "examples", "packaging", "man")
+            for file in (root / folder).rglob("*") if file.is_file() and file.suffix != ".pyc"
+            for page in re.findall(r"\bdocs/[\w/]+\.md", file.read_text(errors="replace"))
+            if not (root / page).exists()]
 
 
 def planted_faults():
@@ -120,4 +129,6 @@ suite.check("wrong_names_are_found_and_right_ones_pass", planted == [
     "README.md:6: no file tools/gone.py"], "\n".join(planted))
 for page_name, page_faults in faults_of(SOURCE).items():
     suite.check(f"{page_name} names only what exists", not page_faults, "\n".join(page_faults))
+gone = pages_missing_for_sources(SOURCE)
+suite.check("each page that the sources name exists", not gone, "\n".join(gone))
 sys.exit(suite.finish())

@@ -27,8 +27,7 @@ with tempfile.TemporaryDirectory() as folder:
 text = " ".join(html.unescape(re.sub(r"<[^>]*>", "", pages)).split())
 exported = re.findall(r"(?m)^ +(tn_\w+?)(?:_sized)?;", "".join(
     path.read_text() for path in SOURCE.glob("packaging/*.map")))
-former = (SOURCE / "include/tenure/former.h").read_text()
-missing = [name for name in exported if f"{name} (" not in text and name not in former]
+missing = [name for name in exported if f"{name} (" not in text]
 suite.check("each_function_is_there", len(exported) > 50 and not missing, missing)
 for kind, words in (("file", "Your state machine in tenure's simulator"),
                     ("function", "Add the regular file at path"),

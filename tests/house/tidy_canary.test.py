@@ -12,7 +12,7 @@ import tap
 SOURCE = pathlib.Path(__file__).resolve().parent.parent.parent
 TIDY = SOURCE / "tools" / "tidy.py"
 
-RULE_NAMES = "P1 P2 P3 P4 P5 P6 A1 A2 A3 A4 L1 H1 H2 H3 T1 T2 T3 F1 F2 F3 F4 M1"
+RULE_NAMES = "P1 P2 P3 P4 P5 P6 A1 A2 A3 A4 L1 H1 H2 H3 T1 T2 T3 F1 F2 F3 F4 F5 M1"
 GOOD = {
     "include/tenure/thing.h": "#include <stdint.h>\n#ifdef __cplusplus\nextern \"C\" {\n#endif\n"
                               "#define TN_EXPORT\nTN_EXPORT int tn_thing_size(void);\n"

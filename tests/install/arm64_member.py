@@ -71,7 +71,7 @@ def play(members):
     members.kill(FIRST)
     members.tenure(SECOND, "put", "/key", "by two")
     members.check_value("a write has a quorum with it", SECOND, "/key", "by two")
-    locked = members.tenure(SECOND, "lock", "--detach", "--ttl", "1m", "job")
+    locked = members.tenure(SECOND, "lock", "--detach", "job")
     members.check("so has a lock", not locked.startswith("status"), locked)
     members.start(FIRST)
     members.wait_ready()

@@ -2,9 +2,9 @@
 """Programs and libraries that were compiled with different struct sizes work together
 (tenure/sizes.h).
 
-growth/program.c runs as a program of afc5a8d9 against this library and against a future one, and as
-a future program against this library. In the future headers each extensible struct has a new
-field."""
+growth/program.c runs as a program of the last release against this library and against a future
+one, and as a future program against this library. In the future headers each extensible struct has
+a new field."""
 # build: plain
 # needs: tenure_shared
 import concurrent.futures
@@ -22,14 +22,14 @@ import tap  # noqa: E402
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 LIBRARIES = pathlib.Path(os.environ.get("TN_BUILD_DIR", SOURCE / "build"), "lib")
 PROGRAM = SOURCE / "tests/install/growth/program.c"
-FIRST = SOURCE / "tests/releases/afc5a8d9/interface.inc"
+(RECORD,) = SOURCE.glob("tests/releases/*/interface.inc")
 HEADERS = "".join(path.read_text() for path in SOURCE.glob("include/tenure/*.h"))
 IDS = {name: number for number, name in re.findall(r"X\((\d+), (tn_\w+)\)", HEADERS)}
 VERSION = re.search(r'TN_VERSION_TEXT "(.*)"', HEADERS)[1]
 OF_CALLBACKS = {"tn_execution", "tn_proposal_result", "tn_read_result", "tn_leader_change",
                 "tn_preparation"}
 CONVERTING = ["common/node_base/sizes.c", "common/base/text.c", "paxos/lease/lease_sized.c",
-              "paxos/log/log_sized.c", "node/entry/entry_sized.c", "node/entry/first_symbols.c"]
+              "paxos/log/log_sized.c", "node/entry/entry_sized.c"]
 CXX_PROGRAM = """#include <cstdio>
 #include <tenure/tenure.h>
 int main() {
@@ -64,9 +64,21 @@ def build_and_run(folder, *words, compiler="cc"):
                "-o", "program") or run(folder, "./program")
 
 
+def released_interface(folder):
+    """Writes the headers of the last release, and returns the compiler's flags for them.
+
+    A record may have inline functions as external ones, which pass NULL in place of the array of
+    sizes that stands before them. The linker drops those that call other libraries."""
+    parts = re.split(r"(?=static const struct tn_size )", RECORD.read_text())
+    (folder / "released.h").write_text(parts[0] + "".join(
+        part.replace("_sized(NULL,", f"_sized({re.search(r'(tn_[a-z_]+sizes)', part)[1]},")
+        for part in parts[1:]))
+    return f'-DINTERFACE="{folder}/released.h"', "-ffunction-sections", "-Wl,--gc-sections"
+
+
 def old_program(folder):
-    return {"a_program_of_afc5a8d9_works_with_this_library":
-            (build_and_run(folder, f'-DINTERFACE="{FIRST}"', PROGRAM), r"\A0\.1\.0\n\Z")}
+    return {"a_program_of_the_last_release_works_with_this_library":
+            (build_and_run(folder, *released_interface(folder), PROGRAM), rf"\A{VERSION}\n\Z")}
 
 
 def later_program(folder):
@@ -84,17 +96,10 @@ def later_library(folder):
     # The real library must call its own functions, and not those of these objects.
     (folder / "local.map").write_text("{ local: tn_*; };\n")
     library = [*folder.glob("*.o"), "-Wl,--version-script=local.map"]
-    names = [name for name in IDS if f"struct {name} {{" in FIRST.read_text()]
-    (folder / "sizes.c").write_text(
-        f'#include <stdio.h>\n#include "{FIRST}"\nsize_t tn__sizes_bytes(const void *, int);\n'
-        "int main(void) {\n" +
-        "".join(f'if (tn__sizes_bytes(0, {IDS[name]}) != sizeof(struct {name})) puts("{name}");\n'
-                for name in names) + f'puts("{len(names)} sizes");}}\n')
-    return {"a_later_library_knows_the_sizes_of_afc5a8d9":
-            (said + build_and_run(folder, "sizes.c", *library), r"\A27 sizes\n\Z"),
-            "a_later_library_stays_within_the_structs_of_afc5a8d9":
-            (build_and_run(folder, f'-DINTERFACE="{FIRST}"', PROGRAM, *library), r"\A0\.1\.0\n\Z"),
-            "a_later_flag_is_refused_for_a_program_of_afc5a8d9":
+    said += build_and_run(folder, *released_interface(folder), PROGRAM, *library)
+    return {"a_later_library_stays_within_the_structs_of_the_last_release":
+            (said, rf"\A{VERSION}\n\Z"),
+            "a_later_flag_is_refused_for_a_program_of_the_last_release":
             (run(folder, "./program", LATER_FLAG="1"), "a flag sets an option that is later")}
 
 

@@ -107,22 +107,7 @@ staged_files_lie_below_destdir() {
 }
 
 python_package() {
-    "$TN_SOURCE_DIR/tests/install/python_package.py" "$1" "$2/share/tenure/python"
-}
-
-# replaces_former_python DESTDIR PREFIX. A file of the user stays.
-replaces_former_python() {
-    mkdir -p "$1$2/share/tenure/python" && touch "$1$2/share/tenure/python/own.py" &&
-        python_package former "$1$2" &&
-        DESTDIR=$1 cmake --install "$TN_BUILD_DIR" --prefix "$2" >/dev/null &&
-        python_package check "$1$2" && test -e "$1$2/share/tenure/python/own.py"
-}
-
-staging_removes_only_below_destdir() {
-    local live=$TMPDIR/live
-    mkdir -p "$live/share/tenure/python" && touch "$live/share/tenure/python/tenure.py" &&
-        replaces_former_python "$TMPDIR/second stage" "$live" &&
-        test -e "$live/share/tenure/python/tenure.py"
+    "$TN_SOURCE_DIR/tests/install/python_package.py" "$1/share/tenure/python"
 }
 
 # Each installed file belongs to one Debian package, and no line of their lists is out of date.
@@ -230,9 +215,7 @@ else
     check has_units_that_systemd_understands units_are_understood
 fi
 check stages_below_destdir staged_files_lie_below_destdir
-check has_the_python_package python_package check "$prefix"
-check replaces_the_python_files_of_0.8.0 replaces_former_python "" "$TMPDIR/upgraded"
-check replaces_them_only_below_destdir staging_removes_only_below_destdir
+check has_the_python_package python_package "$prefix"
 check fits_the_lists_of_the_debian_packages lists_of_the_packages_are_complete
 check gives_a_dynamic_program_by_pkg_config pkg_config_dynamic
 check gives_a_static_program_by_pkg_config pkg_config_static

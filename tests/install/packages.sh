@@ -119,7 +119,7 @@ depends_only_on() { # depends_only_on PACKAGE PATTERN, beside the C library and 
 }
 
 python_package() {
-    "$source/tests/install/python_package.py" "$1" "$2$PYTHON"
+    "$source/tests/install/python_package.py" "$1$PYTHON"
 }
 
 leave_bytecode() { # as a program of root does
@@ -170,20 +170,8 @@ removal_after_unpacking_keeps_settings() {
         settings_are_kept
 }
 
-# The former package is today's, with the Python files of 0.8.0 and without the scripts.
-upgrade_replaces_python() {
-    local tree=$folder/python
-    dpkg-deb -R "$packages"/tenure_*.deb "$tree" &&
-        rm -r "${tree:?}$PYTHON"/* "$tree"/DEBIAN/{md5sums,pre*,post*} &&
-        python_package former "$tree" && rm -rf "${tree:?}$PYTHON/__pycache__" &&
-        sed -i 's/^Version: .*/Version: 0.8.0-0/' "$tree/DEBIAN/control" &&
-        dpkg-deb -Znone --root-owner-group -b "$tree" "$tree.deb" &&
-        rm -rf "$root" && make_root && apart -i "$tree.deb" && leave_bytecode &&
-        apart -i "$packages"/tenure_*.deb && python_package check "$root"
-}
-
 check install installs
-check have_the_python_package python_package check "$root"
+check have_the_python_package python_package "$root"
 check have_the_manual has_the_manual
 check have_commented_settings has_commented_settings
 check run_the_first_example example_runs
@@ -199,6 +187,5 @@ check keep_settings_at_a_first_installation first_installation_keeps_settings
 check keep_settings_when_unpacked_twice repeated_unpacking_keeps_settings
 check keep_settings_when_the_upgrade_fails failed_upgrade_keeps_settings
 check keep_settings_when_removed_half_way removal_after_unpacking_keeps_settings
-check replace_the_python_files_of_0.8.0 upgrade_replaces_python
 echo "1..$count"
 exit $((failed > 0))

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""pip installs the wheel over 0.8.0 in a venv. It needs no other libtenure and disturbs none.
+"""pip installs the wheel in a venv. It needs no other libtenure and disturbs none.
 
 Usage: wheel.test.py [WHEEL]. Without WHEEL, tools/wheel.sh makes one from the build.
 """
@@ -13,7 +13,7 @@ import shutil
 import sys
 import tempfile
 
-from python_package import NO_FORMER, faults, has_former, leave_bytecode, unpack_former
+from python_package import faults
 from wheel_use import check_use, cluster, run, suite
 
 PYTHON = "/usr/bin/python3"  # the interpreter that sees Debian's packages
@@ -22,8 +22,8 @@ VENV = SCRATCH / "venv"
 PIP = [PYTHON, "-m", "pip", "--isolated", "--python", VENV / "bin/python", "-q",
        "--disable-pip-version-check", "--no-cache-dir"]
 SYSTEM_LIBRARIES = r"ld-linux.*|lib(c|m|ssl|crypto|z|crypt)\.so.*"
-NODE = """import tempfile, tenure_node
-with tenure_node.Node(name="a", lease="300ms", data_dir=tempfile.mkdtemp(dir=".")) as node:
+NODE = """import tempfile, tenure.node
+with tenure.node.Node(name="a", lease="300ms", data_dir=tempfile.mkdtemp(dir=".")) as node:
     with node.lead("job"):
         pass
 print("leads")
@@ -63,15 +63,6 @@ def check_files(site):
     suite.check("it_has_the_package_with_its_types_and_nothing_of_0.8.0", not wrong, wrong)
 
 
-def install_former(site):
-    unpack_former(SCRATCH / "former")
-    said = run([PYTHON, "-m", "pip", "--isolated", "wheel", "-q", "--no-index", "--no-cache-dir",
-                "--no-build-isolation", "--disable-pip-version-check", "./former"], SCRATCH)
-    said += run([*PIP, "install", "--no-index", *SCRATCH.glob("*.whl")], SCRATCH)
-    assert (site / "tenure-stubs").exists(), said
-    leave_bytecode(site)
-
-
 def check_other_libraries(site):
     said = python(NODE + SECOND_LIBUV)
     suite.check("another_libuv_stays_apart", said == "leads\nlibuv tenure-libuv\n", said)
@@ -108,10 +99,6 @@ def main():
                     wheel.read_bytes() == make_wheel("second", "077").read_bytes())
     said = run([PYTHON, "-m", "venv", "--without-pip", VENV], SCRATCH)
     site, = VENV.glob("lib/python3*/site-packages")
-    if has_former():
-        install_former(site)
-    else:
-        suite.skip("the installation over 0.8.0", NO_FORMER)
     said += run([*PIP, "install", "--no-index", "--no-compile", wheel], SCRATCH)
     if not suite.check("pip_installs_it", said == "", said):
         return

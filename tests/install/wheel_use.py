@@ -14,8 +14,8 @@ import tap  # noqa: E402
 
 DICTIONARY = cluster.SOURCE / "examples/dictionary.py"
 PATIENCE = 240  # the simulator is slow under qemu-user
-SIMULATION = """import dictionary, tenure_sim
-tenure_sim.run(lambda directory: dictionary.Dictionary(),
+SIMULATION = """import dictionary, tenure.sim
+tenure.sim.run(lambda directory: dictionary.Dictionary(),
                lambda random: b"%d=x" % random.randrange(9), seeds=1, values=20)
 print("simulated")"""
 suite = tap.Suite()

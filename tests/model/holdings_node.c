@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "common/base/conditions.h"
-#include "common/node_base/feature_level.h"
 #include "model/holdings_internal.h"
 #include "node/replica/members/seen.h"
 
@@ -203,7 +202,6 @@ static void build_view(const struct holdings *state, const struct tn__roster *ro
                               .groups = view->groups,
                               .scratch = scratch,
                               .is_current = true,
-                              .level = TN_FEATURE_LEVEL,
                               .closed_group = TN_NO_GROUP,
                               .closed_of_all = TN_NO_GROUP,
                               .moved = TN_ALL_MEMBERS,

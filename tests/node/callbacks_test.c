@@ -72,7 +72,7 @@ static void a_callback_of_a_proposal_calls_nothing_that_waits_for_it(void **stat
     group_cluster_start_all(&cluster);
     struct called called = {.group = cluster.groups[0]};
     assert_int_equal(
-        tn_group_propose(called.group, "x", 1, NULL, on_proposed, &called, &called.proposal), 0);
+        tn_group_propose(called.group, "", 0, NULL, on_proposed, &called, &called.proposal), 0);
     await_result(&called);
     assert_int_equal(atomic_load(&called.result), TN_ERROR_WRONG_THREAD);
     assert_true(atomic_load(&called.had_handle));
@@ -169,8 +169,9 @@ static void what_can_never_be_is_refused_at_once(void **state)
     for (uint32_t i = 0; i < 41; i++) {
         values[i] = (struct tn_propose_value){.bytes = "x", .count = 1};
     }
-    assert_int_equal(tn_group_propose_batch(group, values, 41, NULL, NULL, NULL), TN_ERROR_INVALID);
-    assert_int_equal(tn_group_propose_batch(group, values, 40, NULL, NULL, NULL), 0);
+    const struct tn_propose_options to = {.machine = GROUP_MACHINE};
+    assert_int_equal(tn_group_propose_batch(group, values, 41, &to, NULL, NULL), TN_ERROR_INVALID);
+    assert_int_equal(tn_group_propose_batch(group, values, 40, &to, NULL, NULL), 0);
     group_cluster_end(&cluster);
 }
 
@@ -182,7 +183,7 @@ static void a_node_without_descriptors_does_not_open(void **state)
     for (rlim_t limit = 3; limit < 24; limit++) {
         const struct rlimit few = {.rlim_cur = limit, .rlim_max = before.rlim_max};
         struct tn_node *node = NULL;
-        const struct tn_node_options options = {.name = "a"};
+        const struct tn_node_options options = {.name = "a", .diskless = 1};
         assert_int_equal(setrlimit(RLIMIT_NOFILE, &few), 0);
         int error = tn_node_open(&node, &options, NULL, 0);
         assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);

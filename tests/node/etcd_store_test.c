@@ -280,6 +280,7 @@ static void a_store_needs_a_directory(void **state)
     cluster_stop(&client_port_cluster, 0);
     client_port_cluster.nodes[0].options.store = 1;
     client_port_cluster.nodes[0].options.data_dir = NULL;
+    client_port_cluster.nodes[0].options.diskless = 1;
     cluster_start_refused(&client_port_cluster, 0, TN_ERROR_INVALID);
     assert_non_null(strstr(client_port_cluster.nodes[0].why, "store: "));
 }

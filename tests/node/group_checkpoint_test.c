@@ -383,7 +383,9 @@ static void K1_values_for_a_machine_that_is_not_here_stay_until_it_is(void **sta
     assert_int_equal(tn_group_propose_wait(cluster.groups[0], "x", 1, &options, NULL, 0, NULL), 0);
     assert_int_equal(tn_group_close(cluster.groups[0]), 0);
     group_cluster_open(&cluster, 0);
-    add_many(50);
+    assert_int_equal(
+        tn_group_read_wait(cluster.groups[0], TN_READ_LATEST, CLUSTER_PATIENCE_NS, NULL),
+        TN_ERROR_VERSION);
     assert_int_equal(save(0), TN_ERROR_NOT_FOUND);
     assert_int_equal(status_of(0).checkpoint_obstacle, TN_CHECKPOINT_NO_MACHINE);
     assert_int_equal(tn_group_close(cluster.groups[0]), 0);

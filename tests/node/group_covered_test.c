@@ -1,6 +1,6 @@
 /* State machines that store their own state durably (covered()). A machine that is ahead of its log
- * is detected. Large results of once-only requests do not make members diverge. Programs of release
- * c710730 choose their own client ids, and truncate the log. */
+ * is detected. Large results of once-only requests do not make members diverge. A stored
+ * checkpoint that has only the slot of such a machine is loaded where the machine covers it. */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -26,7 +26,7 @@
 #define MANY (5ULL * KEEP_SLOTS) /* more slots than a member has in its memory */
 
 struct database {
-    bool is_volatile; /* the machine has no covered() */
+    bool has_files;
     struct tn_group *group;
     _Atomic uint64_t slot;
     _Atomic uint64_t executed;
@@ -62,10 +62,30 @@ static uint64_t covered(void *data, uint32_t group)
     return ((struct database *)data)->slot;
 }
 
+static int pin_files(void *data, uint32_t group, struct tn_files *files)
+{
+    (void)data;
+    (void)group;
+    (void)files;
+    return TN_ERROR_IO;
+}
+
+static int load_files(void *data, uint32_t group, const char *directory)
+{
+    (void)data;
+    (void)group;
+    (void)directory;
+    return TN_ERROR_IO;
+}
+
 static int try_open(uint32_t member)
 {
     struct tn_state_machine machine = {.id = 1, .data = &databases[member], .execute = execute};
-    machine.covered = databases[member].is_volatile ? NULL : covered;
+    machine.covered = covered;
+    if (databases[member].has_files) {
+        machine.pin_files = pin_files;
+        machine.load_files = load_files;
+    }
     const struct tn_group_options options = {.machines = &machine,
                                              .machines_count = 1,
                                              .window_slots = KEEP_SLOTS,
@@ -234,13 +254,6 @@ static void a_member_with_an_empty_log_goes_on_where_the_cluster_has_its_slots(v
 
 /* ---- Once-only ids --------------------------------------------------------------------------- */
 
-static void await_level(void)
-{
-    for (uint32_t i = 0; i < cluster.count; i++) {
-        AWAIT(tn_node_feature_level(cluster.nodes[i].node) >= 2);
-    }
-}
-
 static struct tn_group_status status_of(uint32_t member)
 {
     struct tn_group_status status;
@@ -264,7 +277,6 @@ static void N4_a_restart_does_not_change_which_ids_a_member_knows(void **state)
     struct tn_propose_options once = {0};
     make(MEMBERS);
     start_all();
-    await_level();
     for (uint32_t i = 0; i <= RESULTS_KEPT; i++) {
         assert_int_equal(call(0, (struct tn_propose_options){.register_client = 1}, 0, &result), 0);
         const struct tn_propose_options first = {.client = result.slot, .sequence = 1};
@@ -282,27 +294,22 @@ static void N4_a_restart_does_not_change_which_ids_a_member_knows(void **state)
     cluster_end(&cluster);
 }
 
-static void N4_a_chosen_id_is_refused_with_a_reason_until_all_founders_have_met(void **state)
+static void N4_a_chosen_id_works_before_all_founders_have_met(void **state)
 {
     (void)state;
     const struct tn_propose_options chosen = {.client = 4711, .sequence = 1};
     make(MEMBERS);
     start(0);
     start(1);
-    assert_int_equal(call(0, chosen, 1, NULL), TN_ERROR_EVICTED);
-    assert_int_equal(cluster_count_log(&cluster, 0, "need feature level 2"), 1);
-    assert_int_equal(tn_group_truncate(databases[0].group, 1), TN_OK);
-    cluster_await_log(&cluster, 0, "keeps the log, as the cluster has feature level 1");
-    start(2);
-    await_level();
     assert_int_equal(call(0, chosen, 1, NULL), TN_OK);
+    start(2);
     assert_int_equal(call(1, chosen, 1, NULL), TN_OK);
     await_equal();
     assert_int_equal(databases[0].executed, 1);
     cluster_end(&cluster);
 }
 
-/* ---- Truncation ------------------------------------------------------------------------------ */
+/* ---- A checkpoint without the state ---------------------------------------------------------- */
 
 static void add_many(void)
 {
@@ -311,14 +318,22 @@ static void add_many(void)
     }
 }
 
+/* Leave the member with a shortened log, and with a checkpoint that has only the machine's slot.
+ * The library writes one for a machine with files. Stored data has them for other machines, too. */
 static void truncate_all_of(uint32_t member)
 {
-    uint64_t slot = databases[member].slot;
-    assert_int_equal(tn_group_truncate(databases[member].group, slot), TN_OK);
-    AWAIT(status_of(member).log.retained == slot + 1 - KEEP_SLOTS);
+    databases[member].has_files = true;
+    assert_int_equal(reopen(member), TN_OK);
+    assert_int_equal(
+        tn_group_read_wait(databases[member].group, TN_READ_LATEST, CLUSTER_PATIENCE_NS, NULL),
+        TN_OK);
+    assert_int_equal(tn_group_checkpoint(databases[member].group, CLUSTER_PATIENCE_NS), TN_OK);
+    AWAIT(status_of(member).log.retained > databases[member].slot - KEEP_SLOTS);
+    databases[member].has_files = false;
+    assert_int_equal(reopen(member), TN_OK);
 }
 
-static void K1_a_truncation_deletes_only_what_the_machine_covers(void **state)
+static void K1_a_truncated_log_opens_only_for_a_machine_that_covers_its_checkpoint(void **state)
 {
     (void)state;
     const struct tn_propose_options chosen = {.client = 4711, .sequence = 1};
@@ -326,11 +341,10 @@ static void K1_a_truncation_deletes_only_what_the_machine_covers(void **state)
     start_all();
     assert_int_equal(call(0, chosen, 1, NULL), TN_OK);
     add_many();
+    assert_int_equal(tn_group_checkpoint(databases[0].group, 0), TN_ERROR_NOT_FOUND);
+    truncate_all_of(0);
     uint64_t durable = databases[0].slot;
     add_many();
-    assert_int_equal(tn_group_truncate(databases[0].group, 1000), TN_ERROR_INVALID);
-    assert_int_equal(tn_group_truncate(databases[0].group, durable), TN_OK);
-    assert_int_equal(tn_group_checkpoint(databases[0].group, TN_SECOND / 10), TN_ERROR_TIMEOUT);
     databases[0].slot = durable; /* a crash loses the rest */
     databases[0].executed = 0;
     assert_int_equal(reopen(0), TN_OK);
@@ -339,32 +353,12 @@ static void K1_a_truncation_deletes_only_what_the_machine_covers(void **state)
     SHOW("after a crash, covered() returns %" PRIu64 ": only the %" PRIu64
          " later values are executed again",
          durable, databases[0].executed);
-
-    truncate_all_of(0);
-    SHOW("covered() returns %" PRIu64 ", and the truncated log begins at slot %" PRIu64,
-         databases[0].slot, status_of(0).log.retained);
-    databases[0].slot -= 1;
-    assert_int_equal(reopen(0), TN_ERROR_OUT_OF_DATE);
-    assert_non_null(strstr(why, "the log was truncated"));
-    databases[0].slot += 1;
-    assert_int_equal(reopen(0), TN_OK);
     assert_int_equal(call(0, chosen, 1, NULL), TN_OK);
     assert_int_equal(databases[0].executed, MANY);
-    cluster_end(&cluster);
-}
 
-static void K1_a_machine_without_covered_keeps_its_log(void **state)
-{
-    (void)state;
-    make(1);
-    databases[0].is_volatile = true;
-    start_all();
-    add_many();
-    assert_int_equal(tn_group_truncate(databases[0].group, databases[0].slot), TN_OK);
-    cluster_await_log(&cluster, 0, "keeps the log, as a state machine needs all of it");
-    assert_int_equal(reopen(0), TN_OK);
-    await_equal();
-    assert_int_equal(databases[0].executed, 2 * MANY);
+    databases[0].slot = durable - 1;
+    assert_int_equal(reopen(0), TN_ERROR_OUT_OF_DATE);
+    assert_non_null(strstr(why, "the log was truncated"));
     cluster_end(&cluster);
 }
 
@@ -372,8 +366,6 @@ static void K2_a_member_behind_a_truncation_needs_a_copy_of_the_state(void **sta
 {
     (void)state;
     start_two();
-    AWAIT(tn_node_feature_level(cluster.nodes[0].node) >= 2 &&
-          tn_node_feature_level(cluster.nodes[1].node) >= 2);
     add_many();
     await_equal();
     truncate_all_of(0);
@@ -402,9 +394,8 @@ int main(void)
         cmocka_unit_test(a_member_that_is_ahead_stops_though_it_proposes_nothing),
         cmocka_unit_test(a_state_that_was_ahead_stays_refused_when_the_log_has_passed_it),
         cmocka_unit_test(N4_a_restart_does_not_change_which_ids_a_member_knows),
-        cmocka_unit_test(N4_a_chosen_id_is_refused_with_a_reason_until_all_founders_have_met),
-        cmocka_unit_test(K1_a_truncation_deletes_only_what_the_machine_covers),
-        cmocka_unit_test(K1_a_machine_without_covered_keeps_its_log),
+        cmocka_unit_test(N4_a_chosen_id_works_before_all_founders_have_met),
+        cmocka_unit_test(K1_a_truncated_log_opens_only_for_a_machine_that_covers_its_checkpoint),
         cmocka_unit_test(K2_a_member_behind_a_truncation_needs_a_copy_of_the_state),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
-/* Machines with commit() and with files of their own, at real nodes (K6, K7), and the options that
- * wait for a machine and for admission. */
+/* Machines with commit() and with files of their own, at real nodes (K6, K7), missing and retired
+ * machines, and the option that waits for admission. */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -33,6 +33,7 @@ struct member {
     struct ledger ledger; /* first, so that the ledger's functions can get the member */
     struct tn_group *group;
     const char *further_name; /* pin_files() also adds the ledger under this name */
+    _Atomic int execute_error;
     _Atomic int commit_error;
     _Atomic int load_error;
     _Atomic bool lags; /* covered() returns 0 */
@@ -46,6 +47,12 @@ static struct tn_state_machine inner;
 static _Atomic uint32_t answers;
 static _Atomic uint64_t first_slot; /* the slot of the first of these answers */
 static char why[512];
+
+static int execute(void *data, const struct tn_execution *execution)
+{
+    int error = ((struct member *)data)->execute_error;
+    return error != TN_OK ? error : inner.execute(data, execution);
+}
 
 static int commit(void *data, uint32_t group, uint64_t slot)
 {
@@ -92,12 +99,12 @@ static int load_files(void *data, uint32_t group, const char *directory)
     return error != TN_OK ? error : inner.load_files(data, group, directory);
 }
 
-static int try_open(uint32_t index, uint32_t machine_id, bool waits)
+static int try_open(uint32_t index, uint32_t machine_id)
 {
     struct member *member = &members[index];
     struct tn_state_machine machine = {.id = machine_id,
                                        .data = member,
-                                       .execute = inner.execute,
+                                       .execute = execute,
                                        .commit = commit,
                                        .covered = covered,
                                        .pin_files = pin_files,
@@ -107,8 +114,7 @@ static int try_open(uint32_t index, uint32_t machine_id, bool waits)
                                              .machines_count = 1,
                                              .window_slots = KEEP_SLOTS,
                                              .log_keep_slots = KEEP_SLOTS,
-                                             .waiting_max = 256,
-                                             .wait_for_machines = waits};
+                                             .waiting_max = 256};
     assert_true(ledger_open(&member->ledger, LEDGER_SOUND, cluster.nodes[index].data_dir));
     return tn_group_open(cluster.nodes[index].node, &options, &member->group, why, sizeof(why));
 }
@@ -116,7 +122,7 @@ static int try_open(uint32_t index, uint32_t machine_id, bool waits)
 static void start(uint32_t index)
 {
     cluster_start(&cluster, index);
-    assert_int_equal(try_open(index, 1, false), TN_OK);
+    assert_int_equal(try_open(index, 1), TN_OK);
 }
 
 static void make(uint32_t count)
@@ -199,6 +205,40 @@ static void expect_stall(uint32_t index, const char *action, const char *reason)
 
 /* ---- Runs ------------------------------------------------------------------------------------ */
 
+static void a_value_is_retried_after_an_error_of_the_disk_or_the_memory(void **state)
+{
+    (void)state;
+    const int errors[] = {TN_ERROR_IO, TN_ERROR_DISK_FULL, TN_ERROR_NO_MEMORY};
+    make(1);
+    for (uint32_t i = 0; i < 3; i++) {
+        uint64_t retries = status_of(0).retries;
+        members[0].execute_error = errors[i];
+        propose(1);
+        AWAIT(status_of(0).retries > retries + 1 || answers > i);
+        assert_int_equal(answers, i);
+        expect_stall(0, "cannot execute", tn_err_name(errors[i]));
+        members[0].execute_error = TN_OK;
+        AWAIT(answers == i + 1);
+        assert_int_equal(balance_at(0), i + 1);
+    }
+}
+
+static void K7_a_value_that_fails_after_a_rollback_is_retried(void **state)
+{
+    (void)state;
+    make(1);
+    members[0].commit_error = TN_ROLLED_BACK;
+    propose(1);
+    AWAIT(members[0].commits > 0);
+    members[0].execute_error = TN_ERROR_DISK_FULL;
+    uint64_t retries = status_of(0).retries;
+    AWAIT(status_of(0).retries > retries + 2);
+    expect_stall(0, "cannot commit", tn_strerror(TN_ERROR_DISK_FULL));
+    members[0].commit_error = TN_OK;
+    members[0].execute_error = TN_OK;
+    assert_int_equal(balance_at(0), 1);
+}
+
 static void no_result_goes_out_while_commit_returns(int error, const char *message)
 {
     make(1);
@@ -262,7 +302,7 @@ static void K6_a_machine_that_has_lost_its_files_is_refused(void **state)
     assert_int_equal(tn_group_close(members[0].group), TN_OK);
     snprintf(path, sizeof(path), "%s/ledger", cluster.nodes[0].data_dir);
     assert_int_equal(unlink(path), 0);
-    assert_int_equal(try_open(0, 1, false), TN_ERROR_OUT_OF_DATE);
+    assert_int_equal(try_open(0, 1), TN_ERROR_OUT_OF_DATE);
     assert_non_null(strstr(why, "its files are older than the log"));
 }
 
@@ -281,7 +321,7 @@ static void K6_a_member_that_has_left_the_group_comes_back_with_its_files(void *
     add(1);
     for (uint32_t restarts = 0; restarts < 2; restarts++) {
         assert_int_equal(tn_group_close(members[2].group), TN_OK);
-        assert_int_equal(try_open(2, 1, false), TN_OK);
+        assert_int_equal(try_open(2, 1), TN_OK);
         cluster_stop(&cluster, 2);
         start(2);
     }
@@ -395,7 +435,7 @@ static uint32_t leave_files_ahead(uint64_t surplus)
     assert_int_equal(tn_group_close(member->group), TN_OK);
     member->ledger.state.balances[1] += 1;
     assert_int_equal(inner.commit(member, 0, slot + surplus), TN_OK);
-    assert_int_equal(try_open(leader, 1, false), TN_OK);
+    assert_int_equal(try_open(leader, 1), TN_OK);
     assert_true(status_of(leader).log.retained > MANY / 2);
     return leader;
 }
@@ -415,7 +455,7 @@ static void K6_files_that_are_ahead_of_the_log_are_sent(void **state)
     assert_int_equal(member->pins, 0);
     assert_int_equal(tn_group_close(member->group), TN_OK);
     assert_int_equal(inner.commit(member, 0, member->ledger.state.slot - 1000), TN_OK);
-    assert_int_equal(try_open(sender, 1, false), TN_OK);
+    assert_int_equal(try_open(sender, 1), TN_OK);
     assert_int_equal(balance_at(2), MANY + 2);
     assert_int_equal(members[2].loads, 1);
     assert_int_equal(tn_group_propose_wait(members[2].group, "\1\1", 2, &options, NULL, 0, NULL),
@@ -440,12 +480,12 @@ static void K6_a_start_finishes_the_load_of_files_that_are_ahead(void **state)
 
 /* ---- Options --------------------------------------------------------------------------------- */
 
-static void a_group_can_wait_for_a_machine_that_it_lacks(void **state)
+static void a_group_waits_for_a_machine_that_it_lacks(void **state)
 {
     (void)state;
     make(MEMBERS);
     assert_int_equal(tn_group_close(members[2].group), TN_OK);
-    assert_int_equal(try_open(2, 2, true), TN_OK);
+    assert_int_equal(try_open(2, 2), TN_OK);
     add(3);
     cluster_await_log(&cluster, 2, "Open the group with that machine");
     assert_int_equal(status_of(2).halt, TN_HALT_MACHINE);
@@ -453,9 +493,69 @@ static void a_group_can_wait_for_a_machine_that_it_lacks(void **state)
     SHOW("without machine 1, c waits at slot %" PRIu64 ", while a is at slot %" PRIu64,
          status_of(2).executed, status_of(0).executed);
     assert_int_equal(tn_group_close(members[2].group), TN_OK);
-    assert_int_equal(try_open(2, 1, true), TN_OK);
+    assert_int_equal(try_open(2, 1), TN_OK);
     assert_int_equal(balance_at(2), 3);
     SHOW("reopened with machine 1, c executes the %" PRIu64 " values", balance_at(2));
+}
+
+static int discard_value(void *data, const struct tn_execution *execution)
+{
+    (void)data;
+    (void)execution;
+    return TN_EXECUTED;
+}
+
+static int save_nothing(void *data, void *pinned, struct tn_checkpoint *to)
+{
+    (void)data;
+    (void)pinned;
+    (void)to;
+    return TN_OK;
+}
+
+static int discard_state(void *data, uint32_t group, struct tn_checkpoint *from)
+{
+    (void)data;
+    (void)group;
+    char bytes[4096];
+    size_t count;
+    int error;
+    do {
+        error = tn_checkpoint_read(from, bytes, sizeof(bytes), &count);
+    } while (error == TN_OK && count > 0);
+    return error;
+}
+
+/* The steps of docs/guides/upgrade_commands.md. */
+static void a_machine_with_files_can_be_retired(void **state)
+{
+    (void)state;
+    make(1);
+    add(3);
+    assert_int_equal(tn_group_checkpoint(members[0].group, CLUSTER_PATIENCE_NS), TN_OK);
+    add(3);
+    assert_int_equal(tn_group_close(members[0].group), TN_OK);
+    assert_int_equal(try_open(0, 2), TN_OK);
+    assert_int_equal(status_of(0).halt, TN_HALT_MACHINE);
+    cluster_await_log(&cluster, 0, "needs state machine 1");
+    assert_int_equal(tn_group_checkpoint(members[0].group, 0), TN_ERROR_NOT_FOUND);
+
+    struct tn_state_machine retired = {.id = 1,
+                                       .data = &members[0],
+                                       .execute = discard_value,
+                                       .covered = covered,
+                                       .save = save_nothing,
+                                       .load = discard_state};
+    const struct tn_group_options options = {
+        .machines = &retired, .machines_count = 1, .window_slots = KEEP_SLOTS};
+    for (uint32_t version = 0; version < 2; version++) {
+        assert_int_equal(tn_group_close(members[0].group), TN_OK);
+        assert_int_equal(tn_group_open(cluster.nodes[0].node, &options, &members[0].group, NULL, 0),
+                         TN_OK);
+        add(1);
+        assert_int_equal(tn_group_checkpoint(members[0].group, CLUSTER_PATIENCE_NS), TN_OK);
+        retired.covered = NULL;
+    }
 }
 
 static void *start_founder(void *unused)
@@ -484,6 +584,8 @@ static void an_opening_can_wait_for_its_admission(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(a_value_is_retried_after_an_error_of_the_disk_or_the_memory, end),
+        cmocka_unit_test_teardown(K7_a_value_that_fails_after_a_rollback_is_retried, end),
         cmocka_unit_test_teardown(K7_results_wait_for_a_commit_that_fails, end),
         cmocka_unit_test_teardown(K7_values_that_are_rolled_back_are_executed_again, end),
         cmocka_unit_test_teardown(K6_a_checkpoint_waits_for_covered_and_pins_nothing, end),
@@ -495,7 +597,8 @@ int main(void)
         cmocka_unit_test_teardown(K6_a_name_that_leaves_the_directory_is_refused, end),
         cmocka_unit_test_teardown(K6_files_that_are_ahead_of_the_log_are_sent, end),
         cmocka_unit_test_teardown(K6_a_start_finishes_the_load_of_files_that_are_ahead, end),
-        cmocka_unit_test_teardown(a_group_can_wait_for_a_machine_that_it_lacks, end),
+        cmocka_unit_test_teardown(a_group_waits_for_a_machine_that_it_lacks, end),
+        cmocka_unit_test_teardown(a_machine_with_files_can_be_retired, end),
         cmocka_unit_test_teardown(an_opening_can_wait_for_its_admission, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

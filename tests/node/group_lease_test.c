@@ -99,10 +99,14 @@ static void the_status_shows_that_the_leader_has_no_lease(void **state)
     uint32_t owner = await_owner();
     uint32_t survivor = (owner + 1) % 3;
     (void)group_cluster_add(&cluster, survivor, 'l', 1);
+    const struct tn_group_status led = await_leaderless(survivor, false);
     group_cluster_stop(&cluster, (owner + 2) % 3);
     group_cluster_stop(&cluster, owner);
     struct tn_group_status status = await_leaderless(survivor, true);
-    assert_int_not_equal(status.log.leader, 0); /* it stays the last leader that was heard */
+    /* The log keeps its last leader, unless the survivor has won the lease during the owner's stop,
+     * and has begun a ballot of its own. */
+    assert_true(status.log.leader != 0 ||
+                tn_log_ballot_compare(status.log.promise, led.log.promise) > 0);
     group_cluster_start(&cluster, owner);
     (void)await_leaderless(survivor, false);
     group_cluster_end(&cluster);
@@ -238,7 +242,7 @@ static void N4_each_proposal_is_told_what_the_log_says_though_leaders_change(voi
     make();
     (void)group_cluster_add(&cluster, 0, 'o', 1);
     memset(told, 0, sizeof(told));
-    const struct tn_propose_options options = {.timeout_ns = 2 * TN_SECOND};
+    const struct tn_propose_options options = {.timeout_ns = 2 * TN_SECOND, .without_machine = 1};
     for (uint32_t i = 0; i < PROPOSALS; i++) {
         char text[32];
         int length = snprintf(text, sizeof(text), "proposal %u", i);

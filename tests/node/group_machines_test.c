@@ -110,8 +110,10 @@ static void show_slot(uint32_t node, uint64_t slot, const uint32_t counts_before
 /* Propose "a" at node 0, and wait until node 1 has executed its slot too. Returns the slot. */
 static uint64_t propose(uint32_t machine, void *context)
 {
-    const struct tn_propose_options options = {
-        .machine = machine, .timeout_ns = CLUSTER_PATIENCE_NS, .context = context};
+    const struct tn_propose_options options = {.machine = machine,
+                                               .timeout_ns = CLUSTER_PATIENCE_NS,
+                                               .context = context,
+                                               .without_machine = machine == TN_MACHINE_NONE};
     struct tn_proposal_result result;
     struct tn_group_status status = {0};
     const uint32_t counts[NODES][MACHINES] = {{records[0][0].count, records[0][1].count},
@@ -170,14 +172,54 @@ static void a_value_for_id_0_gets_a_slot_and_no_machine(void **state)
     }
 }
 
-static void a_member_skips_the_values_of_a_machine_that_it_lacks(void **state)
+static void a_value_that_names_no_machine_is_refused(void **state)
+{
+    (void)state;
+    start(MACHINES);
+    const struct tn_propose_options options = {.timeout_ns = CLUSTER_PATIENCE_NS};
+    const struct tn_propose_value values[] = {{"", 0}, {"a", 1}};
+    assert_int_equal(tn_group_propose_wait(groups[0], "a", 1, &options, NULL, 0, NULL),
+                     TN_ERROR_INVALID);
+    assert_int_equal(tn_group_propose(groups[0], "a", 1, NULL, NULL, NULL, NULL), TN_ERROR_INVALID);
+    assert_int_equal(tn_group_propose_batch(groups[0], values, 2, NULL, NULL, NULL),
+                     TN_ERROR_INVALID);
+    const struct tn_propose_options both = {.machine = 1, .without_machine = 1};
+    assert_int_equal(tn_group_propose(groups[0], "a", 1, &both, NULL, NULL, NULL),
+                     TN_ERROR_INVALID);
+    assert_int_equal(cluster_count_log(&cluster, 0, "Set `machine` in tn_propose_options"), 1);
+    assert_int_equal(tn_group_propose_wait(groups[0], "", 0, &options, NULL, 0, NULL), TN_OK);
+    assert_true(records[0][0].count == 0 && records[0][1].count == 0);
+}
+
+static void a_group_without_machines_is_a_plain_log(void **state)
+{
+    (void)state;
+    start(MACHINES);
+    const struct tn_group_options plain = {.id = 7, .mode = TN_LOG_MODE_FREE};
+    for (uint32_t i = 0; i < NODES; i++) {
+        assert_int_equal(tn_group_open(cluster.nodes[i].node, &plain, &groups[i], NULL, 0), TN_OK);
+    }
+    const struct tn_propose_options options = {.timeout_ns = CLUSTER_PATIENCE_NS};
+    struct tn_proposal_result result;
+    char value = 0;
+    assert_int_equal(tn_group_propose_wait(groups[0], "a", 1, &options, NULL, 0, &result), TN_OK);
+    assert_int_equal(tn_group_value(groups[0], result.slot, &value, 1, NULL, NULL), TN_OK);
+    assert_int_equal(value, 'a');
+}
+
+static void a_member_waits_for_a_machine_that_it_lacks(void **state)
 {
     (void)state;
     start(1);
-    (void)propose(2, NULL);
-    uint64_t next = propose(1, NULL);
-    assert_int_equal(records[0][1].count, 1);
-    assert_true(records[1][0].count == 1 && records[1][0].slot == next);
+    struct tn_propose_options options = {.machine = 2, .timeout_ns = CLUSTER_PATIENCE_NS};
+    assert_int_equal(tn_group_propose_wait(groups[0], "a", 1, &options, NULL, 0, NULL), TN_OK);
+    options.machine = 1;
+    assert_int_equal(tn_group_propose_wait(groups[0], "a", 1, &options, NULL, 0, NULL), TN_OK);
+    assert_int_equal(tn_group_read_wait(groups[1], TN_READ_LATEST, CLUSTER_PATIENCE_NS, NULL),
+                     TN_ERROR_VERSION);
+    cluster_await_log(&cluster, 1, "needs state machine 2");
+    assert_int_equal(records[1][0].count, 0);
+    SHOW("%s waits for machine 2, and executes no later value", cluster.nodes[1].name);
 }
 
 static void only_the_proposer_gets_the_context(void **state)
@@ -320,7 +362,9 @@ int main(void)
         cmocka_unit_test_teardown(a_value_goes_only_to_the_machine_of_its_id, stop),
         cmocka_unit_test_teardown(one_machine_serves_several_groups, stop),
         cmocka_unit_test_teardown(a_value_for_id_0_gets_a_slot_and_no_machine, stop),
-        cmocka_unit_test_teardown(a_member_skips_the_values_of_a_machine_that_it_lacks, stop),
+        cmocka_unit_test_teardown(a_value_that_names_no_machine_is_refused, stop),
+        cmocka_unit_test_teardown(a_group_without_machines_is_a_plain_log, stop),
+        cmocka_unit_test_teardown(a_member_waits_for_a_machine_that_it_lacks, stop),
         cmocka_unit_test_teardown(only_the_proposer_gets_the_context, stop),
         cmocka_unit_test_teardown(a_batch_has_one_machine_and_one_context, stop),
         cmocka_unit_test_teardown(a_lease_elects_a_master_for_a_free_group, stop),

@@ -107,7 +107,7 @@ static void N6_so_many_calls_and_bytes_are_under_way_and_no_more(void **state)
     (void)state;
     static char value[44U << 20];
     static struct told told[9];
-    const struct tn_propose_options options = {.timeout_ns = TN_TIME_NEVER};
+    const struct tn_propose_options options = {.timeout_ns = TN_TIME_NEVER, .without_machine = 1};
     const struct tn_propose_value values[] = {
         {value, sizeof(value)}, {value, sizeof(value)}, {value, sizeof(value)}};
     void *const data[] = {told, told, told};
@@ -364,8 +364,9 @@ static void V2_a_group_that_is_opened_again_has_its_last_votes(void **state)
     (void)group_cluster_add(&cluster, 0, 'v', 1);
     atomic_store(&slow, true);
     uint64_t before = status_of(0).log.proposed;
+    const struct tn_propose_options plain = {.without_machine = 1};
     for (uint32_t i = 0; i < 20; i++) {
-        assert_int_equal(tn_group_propose(cluster.groups[0], "x", 1, NULL, NULL, NULL, NULL), 0);
+        assert_int_equal(tn_group_propose(cluster.groups[0], "x", 1, &plain, NULL, NULL, NULL), 0);
     }
     tn_time since = 0;
     while (status_of(0).log.proposed < before + 20) {

@@ -355,7 +355,7 @@ static void N7_a_close_ends_each_call_with_its_true_outcome(void **state)
     assert_in_range(propose(0, 'n'), executed + 1, executed + unknown + 1);
 }
 
-static void N7_a_proposal_needs_a_majority_and_feature_level_4(void **state)
+static void N7_a_proposal_needs_a_majority(void **state)
 {
     (void)state;
     make(NODES);
@@ -365,12 +365,8 @@ static void N7_a_proposal_needs_a_majority_and_feature_level_4(void **state)
     start_node(1);
     assert_int_equal(
         tn_group_read_wait(counters[0].group, TN_READ_LATEST, CLUSTER_PATIENCE_NS, NULL), TN_OK);
-    options.timeout_ns = 3 * TN_SECOND;
-    assert_int_equal(propose(0, 'n'), TN_ERROR_VERSION);
-    assert_non_null(strstr(result.why, "needs feature level 4"));
     options.timeout_ns = CLUSTER_PATIENCE_NS;
     begin(0, NULL);
-    start_node(2); /* the level rises with the last founder */
     assert_int_equal(outcome_of(0, 0), 1);
 }
 
@@ -386,6 +382,7 @@ static void a_proposer_gets_the_reason_of_a_stuck_machine(void **state)
     assert_int_equal(propose(0, 'n'), TN_ERROR_TIMEOUT);
     assert_int_equal(result.cause, TN_ERROR_STALLED);
     options.machine = TN_MACHINE_NONE;
+    options.without_machine = 1;
     options.timeout_ns = 2 * TN_SECOND; /* the value needs a slot by then, even after an election */
     assert_int_equal(propose(0, 'n'), TN_ERROR_UNKNOWN);
     assert_int_equal(result.cause, TN_ERROR_STALLED);
@@ -419,7 +416,7 @@ int main(void)
         cmocka_unit_test_teardown(N7_a_value_is_kept_grown_or_refused, stop),
         cmocka_unit_test_teardown(N7_a_cancel_or_timeout_before_the_proposal_has_no_effect, stop),
         cmocka_unit_test_teardown(N7_a_close_ends_each_call_with_its_true_outcome, stop),
-        cmocka_unit_test_teardown(N7_a_proposal_needs_a_majority_and_feature_level_4, stop),
+        cmocka_unit_test_teardown(N7_a_proposal_needs_a_majority, stop),
         cmocka_unit_test_teardown(a_proposer_gets_the_reason_of_a_stuck_machine, stop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

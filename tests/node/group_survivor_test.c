@@ -18,6 +18,7 @@
 #include "node/backup/restore.h"
 #include "common/node_os/file_posix.h"
 #include "node/replica/durable/checkpoints.h"
+#include "node/runtime/node_internal.h"
 #include "support/node_cluster.h"
 
 #define AWAIT(condition)                                                                           \
@@ -363,8 +364,45 @@ static void ignore(void *data, const struct tn_proposal_result *result)
     (void)result;
 }
 
-/* The third founder never starts, so the feature level stays at 1. The survivor's log has "ab" up
- * to the slot that is returned, and then the unconfirmed "uu". */
+static int lower_frames(struct tn_node *node, void *unused)
+{
+    (void)unused;
+    node->replica->frames.level = TN_FEATURE_LEVEL_FIRST;
+    return TN_OK;
+}
+
+static int lower_values(struct tn_node *node, void *unused)
+{
+    (void)unused;
+    struct tn__levels *levels = &node->replica->levels;
+    levels->decided = levels->stored = levels->used = TN_FEATURE_LEVEL_FIRST;
+    return TN_OK;
+}
+
+/* The lease needs both members. So each has then got all that the other had sent before. */
+static void exchange_frames(const char *name)
+{
+    struct tn_node_lease *lease = NULL;
+    assert_int_equal(tn_node_lease_open(cluster.nodes[0].node, "fast", name, NULL, &lease), TN_OK);
+    assert_int_equal(tn_node_lease_wait(lease, CLUSTER_PATIENCE_NS), TN_OK);
+}
+
+/* Make two running members write values of level 1, as old data has them. A frame of a higher level
+ * would raise its receiver again, so the frames go first. */
+static void write_at_first_level(void)
+{
+    exchange_frames("connected");
+    for (uint32_t i = 0; i < 2; i++) {
+        assert_int_equal(tn__node_call(cluster.nodes[i].node, lower_frames, NULL, true), TN_OK);
+    }
+    exchange_frames("lowered");
+    for (uint32_t i = 0; i < 2; i++) {
+        assert_int_equal(tn__node_call(cluster.nodes[i].node, lower_values, NULL, true), TN_OK);
+    }
+}
+
+/* The third founder never starts, so the level does not rise. The survivor's log has "ab" up to the
+ * slot that is returned, and then the unconfirmed "uu". */
 static uint64_t recover_with_unconfirmed_values(void)
 {
     const struct tn_propose_options options = {.machine = 1};
@@ -372,8 +410,11 @@ static uint64_t recover_with_unconfirmed_values(void)
     kind = SAVES;
     cluster_make(&cluster, 3, "127.0.0.1");
     cluster_lengthen_leases(&cluster);
-    start(0);
-    start(1);
+    start_node(0);
+    start_node(1);
+    write_at_first_level();
+    assert_int_equal(try_open(0), TN_OK);
+    assert_int_equal(try_open(1), TN_OK);
     AWAIT(tn_group_is_leader(members[0].group, NULL, NULL));
     add("ab");
     assert_int_equal(tn_group_close(members[1].group), TN_OK);
@@ -424,7 +465,7 @@ static void N4_an_id_that_has_ended_at_level_1_cannot_be_chosen_later(void **sta
     assert_int_equal(propose('X', again, NULL), TN_ERROR_EVICTED);
 }
 
-static void G4_the_log_stays_for_a_machine_that_is_not_registered(void **state)
+static void G4_a_survivor_opens_only_with_all_machines_of_its_log(void **state)
 {
     (void)state;
     make(SAVES);
@@ -436,8 +477,12 @@ static void G4_the_log_stays_for_a_machine_that_is_not_registered(void **state)
     add("c");
     assert_int_equal(propose('z', (struct tn_propose_options){.machine = 2}, NULL), TN_OK);
     recover();
-    start(0);
-    assert_string_equal(read_at(0), "abc");
+    start_node(0);
+    assert_int_equal(try_open(0), TN_ERROR_VERSION);
+    assert_non_null(strstr(why, "state machine 2 is not registered"));
+    has_plain_machine = true;
+    assert_int_equal(try_open(0), TN_OK);
+    assert_string_equal(read_at(0), "abcz");
     assert_true(executed() < TN_RESTORE_SKIPPED_SLOTS);
 }
 
@@ -608,22 +653,20 @@ static void G4_a_state_of_another_recovery_of_the_same_directory_is_refused(void
     expect_refusal_at_a_replacement(former);
 }
 
-/* The second recovery keeps the log, because that has a value of a machine that is missing. */
+/* The second recovery keeps the log, because a further machine can't save its state. */
 static void G4_a_former_state_is_refused_after_a_second_recovery_without_a_jump(void **state)
 {
     (void)state;
     make(SAVES);
     recover();
     start(0);
-    cluster_stop(&cluster, 0);
+    members[0].is_lazy = true;
+    add("z");
+    const struct database former = {executed() + 1, "abY"};
+    recover();
     has_plain_machine = true;
     start(0);
     has_plain_machine = false;
-    members[0].is_lazy = true;
-    assert_int_equal(propose('z', (struct tn_propose_options){.machine = 2}, NULL), TN_OK);
-    const struct database former = {executed() + 1, "abY"};
-    recover();
-    start(0);
     add("cdef");
     assert_int_equal(executed() / TN_RESTORE_SKIPPED_SLOTS, 2);
     expect_refusal_at_a_replacement(former);
@@ -974,11 +1017,8 @@ int main(void)
         cmocka_unit_test_teardown(G4_each_recovery_begins_one_epoch, end),
         cmocka_unit_test_teardown(G4_files_that_are_not_durable_lose_nothing, end),
         cmocka_unit_test_teardown(G4_a_failed_checkpoint_is_made_at_the_next_opening, end),
-        cmocka_unit_test_teardown(N4_an_id_that_has_ended_at_level_1_cannot_be_chosen_later, end),
         cmocka_unit_test_teardown(G4_once_only_ids_end_only_if_a_machine_is_ahead, end),
-        cmocka_unit_test_teardown(G4_unconfirmed_values_do_not_follow_a_state_that_may_be_newer,
-                                  end),
-        cmocka_unit_test_teardown(G4_the_log_stays_for_a_machine_that_is_not_registered, end),
+        cmocka_unit_test_teardown(G4_a_survivor_opens_only_with_all_machines_of_its_log, end),
         cmocka_unit_test_teardown(G4_a_later_state_of_the_former_cluster_is_refused_and_kept, end),
         cmocka_unit_test_teardown(G4_another_value_in_the_same_slot_is_refused, end),
         cmocka_unit_test_teardown(G4_a_damaged_log_does_not_let_former_files_pass, end),
@@ -1000,6 +1040,9 @@ int main(void)
         cmocka_unit_test_teardown(G4_a_member_that_loses_its_first_checkpoint_keeps_its_own_state,
                                   end),
         cmocka_unit_test_teardown(G4_an_interrupted_opening_drops_no_unconfirmed_value, end),
+        cmocka_unit_test_teardown(G4_unconfirmed_values_do_not_follow_a_state_that_may_be_newer,
+                                  end),
+        cmocka_unit_test_teardown(N4_an_id_that_has_ended_at_level_1_cannot_be_chosen_later, end),
         cmocka_unit_test_teardown(G4_no_value_is_executed_after_a_gap, end),
         cmocka_unit_test_teardown(N4_a_group_that_keeps_its_log_gives_no_lost_id_again, end),
         cmocka_unit_test_teardown(N4_a_group_that_begins_empty_gives_no_lost_id_again, end),

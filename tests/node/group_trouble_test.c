@@ -112,6 +112,7 @@ static void a_diskless_node_refuses_groups(void **state)
     (void)state;
     group_cluster_make(&cluster, 1, TN_LOG_MODE_LEASED);
     cluster.cluster.nodes[0].options.data_dir = NULL;
+    cluster.cluster.nodes[0].options.diskless = 1;
     cluster_start(&cluster.cluster, 0);
     struct tn_group_options options = {.id = 1};
     struct tn_group *group = NULL;

@@ -87,7 +87,6 @@ static void members_come_and_go(void **state)
     await_voters(&cluster, 2, 3);
     assert_int_equal(voters_of(&cluster, 0, &members), 3);
     assert_int_equal(members.count, 3);
-    assert_int_equal(cluster_count_log(&cluster, 2, "begin anew"), 0); /* it has joined */
     assert_true(members.list[0].connected);
     await_may_stop(&cluster, 0, 0);
     await_may_stop(&cluster, 0, 1);

@@ -127,23 +127,19 @@ static void V4_a_new_directory_under_an_old_name_takes_no_part(void **state)
     cluster_end(&cluster);
 }
 
-static void V4_a_single_node_with_a_new_directory_warns_that_tokens_begin_anew(void **state)
+static void F5_a_single_node_with_a_new_directory_logs_it_and_tokens_rise(void **state)
 {
     (void)state;
     struct cluster cluster;
     cluster_make(&cluster, 1, "127.0.0.1");
-    cluster_start(&cluster, 0); /* with bootstrap: this is its first start */
-    assert_int_equal(cluster_count_log(&cluster, 0, "begin anew"), 0);
     cluster.nodes[0].options.bootstrap = 0;
-    restart(&cluster, 0);
-    assert_int_equal(cluster_count_log(&cluster, 0, "begin anew"), 0);
+    cluster_start(&cluster, 0);
+    uint64_t former = take_token(&cluster, 0);
     cluster_stop(&cluster, 0);
     cluster_wipe(&cluster, 0);
     cluster_start(&cluster, 0);
-    assert_int_equal(cluster_count_log(&cluster, 0, "begin anew"), 1);
-    char warning[32];
-    snprintf(warning, sizeof(warning), "%d data directory", (int)TN_LEVEL_WARNING);
-    assert_int_equal(cluster_count_log(&cluster, 0, warning), 1);
+    assert_true(take_token(&cluster, 0) > former);
+    assert_int_equal(cluster_count_log(&cluster, 0, "is new"), 2);
     cluster_end(&cluster);
 }
 
@@ -382,7 +378,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(V4_an_older_copy_of_a_directory_never_votes_and_the_true_one_comes_back),
         cmocka_unit_test(V4_a_new_directory_under_an_old_name_takes_no_part),
-        cmocka_unit_test(V4_a_single_node_with_a_new_directory_warns_that_tokens_begin_anew),
+        cmocka_unit_test(F5_a_single_node_with_a_new_directory_logs_it_and_tokens_rise),
         cmocka_unit_test(F3_members_keep_their_names_and_may_change_their_addresses),
         cmocka_unit_test(F3_a_single_node_does_not_grow_by_a_restart),
         cmocka_unit_test(F1_a_node_alone_goes_on_above_its_ceiling),

@@ -146,6 +146,14 @@ static void much_drift(struct tn_node_options *o)
 {
     o->drift_ppm = TN_DRIFT_PPM_MAX + 1;
 }
+static void no_directory(struct tn_node_options *o)
+{
+    o->diskless = 0;
+}
+static void diskless_with_directory(struct tn_node_options *o)
+{
+    o->data_dir = "/dev/null";
+}
 
 static const struct {
     void (*spoil)(struct tn_node_options *options);
@@ -177,6 +185,8 @@ static const struct {
     {T3_too_short, "table t: the third duration (restart_wait_ns) is"},
     {half_tls, "the CA certificate, the certificate and the key"},
     {much_drift, "drift"},
+    {no_directory, "data_dir is NULL"},
+    {diskless_with_directory, "data_dir and diskless"},
 };
 
 static void options_that_cannot_work_are_refused_by_name(void **state)
@@ -186,7 +196,8 @@ static void options_that_cannot_work_are_refused_by_name(void **state)
         memset(tables, 0, sizeof(tables));
         two[0] = (struct tn_node_member){.name = "a", .peer_address = "127.0.0.1:1"};
         two[1] = (struct tn_node_member){.name = "b", .peer_address = "127.0.0.1:2"};
-        struct tn_node_options options = {.name = "a", .members = two, .members_count = 2};
+        struct tn_node_options options = {
+            .name = "a", .members = two, .members_count = 2, .diskless = 1};
         bad_options[i].spoil(&options);
         struct tn_node *node = NULL;
         char why[512] = "";
@@ -344,6 +355,9 @@ static void T2_members_with_other_durations_are_refused(void **state)
     other = cluster.table;
     other.options.proposer_ns *= 2;
     cluster.nodes[2].options.tables = &other;
+    cluster.nodes[2].options.data_dir = NULL; /* with directories, durations may differ (Q1) */
+    cluster.nodes[2].options.diskless = 1;
+    cluster.nodes[2].options.bootstrap = 0;
     expect_refusal(&cluster, TN_ERROR_WRONG_CONFIGURATION, "lease time of 1.2s");
 }
 

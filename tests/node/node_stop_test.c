@@ -176,7 +176,7 @@ static void the_stop_flag_stops_a_node_that_has_opened(void **state)
 {
     (void)state;
     const int is_set = 1;
-    const struct tn_node_options options = {.name = "a", .stop_flag = &is_set};
+    const struct tn_node_options options = {.name = "a", .stop_flag = &is_set, .diskless = 1};
     struct tn_node *node;
     struct tn_node_lease *lease;
     assert_int_equal(tn_node_open(&node, &options, NULL, 0), TN_OK);

@@ -72,7 +72,8 @@ static void V2_without_memory_for_a_record_the_group_stops(void **state)
         struct tn_group_status status;
         tn_time since = 0;
         do {
-            struct tn_propose_options options = {.timeout_ns = 100 * TN_MILLISECOND};
+            struct tn_propose_options options = {.timeout_ns = 100 * TN_MILLISECOND,
+                                                 .without_machine = 1};
             (void)tn_group_propose_wait(cluster.groups[0], value, sizeof(value), &options, NULL, 0,
                                         NULL);
             assert_int_equal(tn_group_status(cluster.groups[0], &status), 0);

@@ -249,6 +249,7 @@ static void F4_a_diskless_cluster_elects_and_offers_no_token(void **state)
     cluster_make(&cluster, 3, "127.0.0.1");
     for (uint32_t i = 0; i < 3; i++) {
         cluster.nodes[i].options.data_dir = NULL;
+        cluster.nodes[i].options.diskless = 1;
     }
     cluster_start_all(&cluster);
     struct tn_node_lease *lease = want(&cluster, 0, "demo", NULL);

@@ -138,12 +138,14 @@ static void a_machine_that_comes_later_gets_all_of_its_values(void **state)
     stage_make(0);
     stage.options[MEMBER_C].machines_count = WITNESS_PINNED;
     stage_start_three();
-    (void)stage_write(MEMBER_A, WITNESS_PLAIN, 0);
     leave_c_behind();
+    (void)stage_write(MEMBER_A, WITNESS_PLAIN, 0);
     for (uint32_t starts = 0; starts < 2; starts++) { /* it copies the checkpoint, then has it */
         stage_start(MEMBER_C);
         (void)stage_write(MEMBER_A, WITNESS_PINNED, 0);
-        stage_check();
+        AWAIT(stage_status(MEMBER_C).halt == TN_HALT_MACHINE);
+        assert_int_equal(tn_group_read_wait(stage.groups[MEMBER_C], TN_READ_STALE, 0, NULL),
+                         TN_ERROR_VERSION);
         assert_int_equal(stage_status(MEMBER_C).checkpoint_obstacle, TN_CHECKPOINT_NO_MACHINE);
         assert_int_equal(tn_group_checkpoint(stage.groups[MEMBER_C], 0), TN_ERROR_NOT_FOUND);
         stage_stop(MEMBER_C);

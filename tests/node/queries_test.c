@@ -179,7 +179,7 @@ static void query_during(const char *name)
     assert_true(error == TN_ERROR_NOT_FOUND || error == TN_ERROR_BUSY);
     error = tn_node_group_obstacle(node, 9, &obstacle);
     assert_true(error == TN_ERROR_NOT_FOUND || error == TN_ERROR_BUSY);
-    assert_int_equal(tn_group_propose(plain, "x", 1, NULL, NULL, NULL, NULL), TN_OK);
+    assert_int_equal(tn_group_propose(plain, "", 0, NULL, NULL, NULL, NULL), TN_OK);
     assert_int_equal(tn_group_read(plain, TN_READ_STALE, 0, on_read, none), TN_OK);
     cluster_await_log(&cluster, 0, name);
     assert_true(atomic_exchange(&is_blocked, false));
@@ -286,7 +286,7 @@ static void and_during_the_callbacks_of_failed_requests(void **state)
     const struct tn_propose_options brief = {.timeout_ns = 1};
     start(2);
     to_block = proposal;
-    assert_int_equal(tn_group_propose(plain, "x", 1, &brief, on_proposed, proposal, NULL), TN_OK);
+    assert_int_equal(tn_group_propose(plain, "", 0, &brief, on_proposed, proposal, NULL), TN_OK);
     query_during(proposal);
     to_block = read;
     assert_int_equal(tn_group_read(plain, TN_READ_LATEST, 1, on_read, read), TN_OK);

@@ -151,6 +151,7 @@ static void make_cluster(void)
         if (has(DISKLESS)) {
             options->bootstrap = 0;
             options->data_dir = NULL;
+            options->diskless = 1;
         }
     }
 }

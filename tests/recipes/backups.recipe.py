@@ -38,7 +38,7 @@ def go_back(world, saved, restored, more_options=""):
 
 
 @COMPATIBILITY.tests("Users and permissions")
-@USERS.tests("Logins with passwords, for keys only")
+@USERS.tests("Logins with passwords")
 def users_get_only_their_own_keys(world):
     world.at_terminal(world.members[0], USERS.block("tenure user add root"), store.PASSWORD)
     ann = f"--user ann:{store.PASSWORD}"

@@ -34,6 +34,12 @@ def check_change_of_kind(suite, programs, folder):
         statement = re.sub(r"(?<!:)token", column, FENCING.block("INSERT"))
         return shell(f"psql -v token={token} -v body=text", statement)
 
+    def check_zero(column):
+        shell("psql -c 'DELETE FROM reports'")
+        result = write(0, column)
+        suite.check(f"the column {column} refuses 0", "violates check" in result, result)
+
+    check_zero("token")
     plain = new_token("")
     results = [write(plain), write(new_token("--durable"))]
     suite.check("another kind alone is refused", results == ["INSERT 0 1", "INSERT 0 0"], results)
@@ -43,6 +49,7 @@ def check_change_of_kind(suite, programs, folder):
     results = [write(token, FENCING.inline("durable_token")) for token in (first, second, first)]
     suite.check("and the new kind is fenced", results == ["INSERT 0 1"] * 2 + ["INSERT 0 0"],
                 results)
+    check_zero("durable_token")
 
 
 @FENCING.tests("PostgreSQL")
@@ -61,7 +68,7 @@ def check_tokens(suite, programs, folder):
     run("pg_ctl", "start", "-D", "data", "-l", "log", "-o", f"-h '' -k {folder}")
     try:
         sql(FENCING.block("CREATE TABLE"))
-        later = 10**18  # as after a restore
+        later = 10**18
         results = [write(5, "first"), write(later, "second"), write(later, "third")]
         suite.check("an owner changes one row", results == ["INSERT 0 1"] * 3, results)
         results = [write(5, "late"), sql("SELECT body FROM reports")]

@@ -134,6 +134,14 @@ def an_encrypted_backup_is_restored(world, _host):
                               f"{BACKUP.inline('tenure restore -')} --data-dir restored"))
 
 
+@BACKUP.tests("Back up without a quorum")
+def a_member_saves_its_own_state(world, _host):
+    member = world.members[0]
+    save = replaced(BACKUP.inline("tenure backup --serializable FILE"), "FILE", "own.backup")
+    world.sh(member, f"{save}; tenure backup --verify own.backup")
+    expect(world.attempt(member, save)[0] == 1, "the file is not replaced")
+
+
 @LEADER.tests()
 def a_follower_finds_the_address_of_the_leader(world, _host):
     def await_address(command, address):
@@ -243,8 +251,7 @@ def a_command_runs_under_two_locks_or_a_semaphore(world, host):
     expect("5" in held and "limit" in held, "the semaphore is held", held)
 
 
-@USERS.tests("Passwords and roles do not protect plain locks",
-             "Confine a team's keys and locks to a prefix",
+@USERS.tests("Confine a team's keys and locks to a prefix",
              "Give each existing client a login first")
 def a_team_is_confined_to_its_prefix(world, host):
     member = world.members[0]
@@ -259,7 +266,8 @@ def a_team_is_confined_to_its_prefix(world, host):
 
     world.sh(host, "tenure user add root:x; tenure user grant root root; tenure auth enable")
     expect(world.attempt(host, "tenure put /x 1")[0] == 1, "a key needs a login")
-    world.sh(host, "tenure lock --detach --ttl 1h open; tenure unlock --force open")
+    expect(world.attempt(host, "tenure lock job -- true")[0] == 1, "so does a lock")
+    world.sh(host, "tenure lock job --user root:x -- true")
     world.sh(host, replaced(USERS.inline("tenure auth disable --user root"), "root", "root:x"))
     world.sh(host, "tenure put /x 1")
 
@@ -300,6 +308,7 @@ def main():
             (a_rollback_keeps_the_writes_after_the_deletion, []),
             (all_pages_show_one_revision, []),
             (an_encrypted_backup_is_restored, ["openssl"]),
+            (a_member_saves_its_own_state, []),
             (a_go_program_observes_each_leader, go),
             (a_key_ends_with_its_program, []),
             (a_service_registers_over_http, ["node"]),

@@ -42,7 +42,7 @@ LANGUAGES = [
              GO.block("example report"), GO.block("example leader"), GO.block("tenure cert"),
              GO.block("TENURE_ENDPOINTS"), build=GO.block("go build")),
     Language("java", JAVA, ("javac",),
-             [JAVA.block("try (Lock lock"), JAVA.block("/app/election")],
+             [JAVA.block("try (Lock lock"), JAVA.block("/locks/app/election")],
              JAVA.inline("java Report hello"), JAVA.inline("java Leader one"),
              JAVA.block("tenure cert"),
              JAVA.block("TENURE_ENDPOINTS") + JAVA.block("JDK_JAVA_OPTIONS"),
@@ -130,7 +130,8 @@ def a_save_that_another_write_overtakes_is_refused(world, language):
 @GO.tests("A lock with fencing", "Connect to a cluster")
 @JAVA.tests("A lock with fencing", "Connect to a cluster")
 def the_write_of_a_paused_owner_is_refused(world, language):
-    world.sh(world.members[0], f"tenure del /app/ --prefix; {language.certify}")
+    world.sh(world.members[0], "tenure del /app/ --prefix; tenure del /locks/ --prefix\n"
+                               f"{language.certify}")
     shutil.copytree(world.members[0].path("app"), world.client.path(f"{language.name}/app"))
     world.sh(world.client, f"cd {language.name}\n{language.convert}")
     language.variables += f"\n{language.connect}"
@@ -218,7 +219,8 @@ class Election:
             expect(all(one.process.poll() is None for one in self.candidates), "all run",
                    [one.output() for one in self.candidates])
             host = next(one for one in world.members if one.server.poll() is None)
-            queue = json.loads(world.sh(host, "tenure who /app/election --json")).get("durable", {})
+            who = json.loads(world.sh(host, "tenure who /locks/app/election --json"))
+            queue = who.get("durable", {})
             tokens = [one["token_text"] for one in queue.get("holders", [])]
             expect(len(queue.get("waiters", [])) == len(self.candidates) - 1, "all wait", queue)
             return next((one for one, token in self.leaders() if tokens == [token]), None)
@@ -250,7 +252,7 @@ def four_languages_have_one_leader_through_a_rolling_restart_and_crashes(world):
 
 
 def a_refusal_ends_the_program(world, language):
-    world.sh(world.members[0], replaced(language.certify, "app --write /app/",
+    world.sh(world.members[0], replaced(language.certify, "app --write /app/ --write /locks/app/",
                                         "other --write /other/"))
     shutil.rmtree(world.client.path(f"{language.name}/app"))
     shutil.copytree(world.members[0].path("other"), world.client.path(f"{language.name}/app"))

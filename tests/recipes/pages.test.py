@@ -59,12 +59,16 @@ TITLES_WITHOUT_RECIPE = {
     "guides/add_remove_members.md": [
         "After a wrong `etcdctl member update`",  # tests/cluster/members/moves.test.py
     ],
+    "guides/upgrade_commands.md": [
+        "Add or retire a machine",  # tests/node/group_files_test.c and promises_change_test.c
+    ],
     "guides/replace_member.md": [
         "A single server without a backup",  # no command; its warning: log_levels.test.py
     ],
     "guides/full_store.md": [
         "What works meanwhile", "btrfs, ZFS and snapshots",  # cluster/faults/file_systems.test.py
         "Writes wait for a checkpoint",  # cluster/faults/checkpoint_wait.test.py
+        "A member can't catch up",  # the same
     ],
     "guides/witness_failure.md": ["The witness's disk is full"],  # faults/disk_space.test.py
     "guides/docker.md": ["From a compose file for etcd"],  # no command
@@ -88,7 +92,6 @@ TITLES_WITHOUT_RECIPE = {
     "guides/restart.md": ['"Written by a later version"'],  # cluster/daemon/later_version.test.py
     "start/install.md": [  # tests/install
         "The Debian package", "The static programs", "The wheel for Python", "Build only one form",
-        "Upgrade the Python package",
     ],
     "recovery.md": ["Never delete a data directory during an outage"],  # no procedure
     "reference/configuration.md": [
@@ -107,6 +110,12 @@ TITLES_WITHOUT_RECIPE = {
         "All metrics", "The member and its cluster", "Clients and their locks",
         "The key-value store", "Groups and their logs", "The lease protocol", "With etcd's names",
         "The process",
+    ],
+    "reference/old_data.md": [
+        "Directories of 0.6.0 and older", "Data of c710730",  # tests/releases
+        "Groups of 0.2.0 and older",  # the same
+        "The SQLite example of 0.3.0",  # tests/cluster/library/sqlite.test.py
+        "Revisions of 0.6.0", "The data directory of 0.4.0 and earlier",  # no procedure
     ],
     "reference/sizing.md": [  # no procedure
         "Sessions", "Many groups", "How many locks and connections?",

@@ -11,6 +11,7 @@ AUDIT_LOG = page("guides/audit_log.md")
 CHANGE_KEY = page("guides/change_key.md")
 CONNECT = page("guides/connect_client.md#give-a-client-a-certificate")
 LOST = page("guides/connect_client.md#revoke-a-lost-certificate")
+WITHOUT_ID = page("reference/old_data.md#certificates-without-an-id")
 UNDO = page("guides/undo_deletion.md")
 
 
@@ -112,7 +113,8 @@ def the_deletion_is_undone(world):
     expect(world.sh(first, "tenure get /app/ --prefix") == world.lost, "the keys are back")
 
 
-@LOST.tests("If the list shows `without-id`")
+@LOST.tests()
+@WITHOUT_ID.tests()
 def a_lost_certificate_is_replaced_while_another_one_works(world):
     first = world.members[0]
 
@@ -133,7 +135,7 @@ def a_lost_certificate_is_replaced_while_another_one_works(world):
     status, out = put_with("laptop")
     expect(status == 1 and "is revoked" in out, "the lost certificate is refused", out)
     # tests/cluster/access/revocation.test.py has a user from before feature level 5.
-    status, out = world.attempt(first, LOST.block("--revoke without-id"))
+    status, out = world.attempt(first, WITHOUT_ID.block("--revoke without-id"))
     expect(status == 3, "a new user has no certificates without an id", out)
     for folder in ("desktop", "new-laptop"):
         status, out = put_with(folder)

@@ -192,6 +192,15 @@ def values(a, b):
     other.close()
 
 
+def first_words(member, *lines):
+    """Sends each line after the answer to the one before, until the connection is closed."""
+    words = []
+    with member.connect() as connection, contextlib.suppress(ConnectionError):
+        for line in lines:
+            words.append(client.exchange(connection, line).split()[0])
+    return words
+
+
 def bad_lines(a):
     own, foreign = a.register("visits"), a.register(key_in(1, "other"))
     lines = ["", "get", "GET visits", "add visits 1", "get visits\0", "register", "register 16",
@@ -199,10 +208,12 @@ def bad_lines(a):
              f"once {own} 1 add visits", f"once {own} 1 add visits 1x", "once 13-0 1 add visits 1",
              f"once {own} 1 delete visits now", f"once {own} 1 increment visits",
              f"once {foreign} 1 add visits 1", "get " + "k" * 4092, "x" * 10**6 + "get visits"]
-    answers = a.answers("\n".join([*lines, "get " + "k" * 4091, "get visits", ""]).encode())
-    check_equal("each bad line gets one error, and the connection goes on",
-                [line.split()[0] for line in answers[:-2]] + answers[-2:],
-                ["error"] * len(lines) + ["missing", "ok 8"])
+    lines.append("POST / HTTP/1.1")
+    check_equal("a line that is no request gets an error, and the connection is closed",
+                [first_words(a, line, f"once {own} 1 add visits 1000") for line in lines],
+                [["error"]] * len(lines))
+    check_equal("the longest request is served, and no bad line has changed a value",
+                a.answers(f"get {'k' * 4091}\nget visits\n".encode()), ["missing", "ok 8"])
     check_equal("a line without its end is not executed",
                 [a.answers(f"once {own} 1 add visits 10".encode()), a.ask("get visits")],
                 [[], "ok 8"])

@@ -17,10 +17,14 @@ def all_members_switch_after_a_refusal(world):
     expect(world.refusals_count > 0 or not world.version.startswith("3.4"), "a refusal came first")
 
 
+@FROM_ETCD.tests("Backup and restore scripts")
 def the_backup_job_goes_on(world):
     status = "etcdutl" if world.has_etcdutl else "etcdctl"
     world.sh(world.members[1], f"{FROM_ETCD.inline('etcdctl snapshot save')} job.db\n"
                                f"{status} snapshot status job.db")
+    status, said = world.attempt(
+        world.members[1], f"cp /var/lib/etcd/default/{FROM_ETCD.inline('member/snap/db')} copy.db")
+    expect(status != 0 and "No such file" in said, "a copy of the stale database fails", said)
 
 
 def etcd_does_not_start_on_its_stale_files(world):

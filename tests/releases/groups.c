@@ -16,7 +16,8 @@
  *   add 2 MEMBERS                        ok
  *   members 2                            their names
  *
- * A command that fails gets "error", with the reason. */
+ * A command that fails gets "error", with the reason. The variable WINDOW_SLOTS sets the window of
+ * groups 0 and 1. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <inttypes.h>
@@ -158,7 +159,7 @@ static int obey(struct tn_group *group, char *const *words, size_t count)
     const char *answer = "ok";
     if (strcmp(words[0], "read") == 0) { /* no value is proposed meanwhile */
         struct tn_read_result result;
-        error = tn_group_read_wait(group, TN_READ_QUORUM, PATIENCE_NS, &result);
+        error = tn_group_read_wait(group, TN_READ_LATEST, PATIENCE_NS, &result);
         answer = states[tn_group_id(group)];
     }
 #if HAS_CHECKPOINTS
@@ -250,6 +251,8 @@ int main(int argc, char **argv)
                                          .mode = id == 0 ? TN_LOG_MODE_LEASED : TN_LOG_MODE_FREE,
                                          .machines = &machine,
                                          .machines_count = 1};
+        const char *window = getenv("WINDOW_SLOTS");
+        group.window_slots = window != NULL ? (uint32_t)strtoul(window, NULL, 10) : 0;
         error = tn_group_open(node, &group, &groups[id], why, sizeof(why));
     }
     if (error == TN_OK) {

@@ -14,11 +14,11 @@ from members import Members, cluster
 UNKNOWN = "no-such-thing"
 BAD_VALUE = "\x01"
 PROGRAMS = ("tenured", "tenure", "tenure-sim")
-LOCKERS = ("tenure hold", "tenure lock")
+LOCKER = "tenure lock"
 # Commands whose environment variables are tested. A missing file makes each command exit after it
 # has read them.
 READERS = {"tenured": ["--config-file", UNKNOWN], "tenure status": ["--ca", UNKNOWN],
-           **{command: ["--ca", UNKNOWN, "--wait=0", "job", "--", "true"] for command in LOCKERS}}
+           LOCKER: ["--ca", UNKNOWN, "--wait=0", "job", "--", "true"]}
 PAGES = ("/health", "/version", "/v1/status", "/v1/members", "/v1/groups", "/v1/who?name=none")
 
 
@@ -65,7 +65,7 @@ class Interface:
         return UNKNOWN in self.run(*words, f"--{UNKNOWN}", f"--{UNKNOWN}")
 
     def flag(self, *words):
-        """A former name works without being in the help."""
+        """A flag may work without being in the help."""
         return words[-1] in flags_in(self.help(*words[:-1])) or self.command(*words)
 
     def action(self, *words):
@@ -146,7 +146,7 @@ class Interface:
             variable = flag[2:].upper().replace("-", "_")
             for prefix in (command[0].upper(), "ETCD") if name in READERS else ():
                 yield f"reads {name} {prefix}_{variable}"
-        for variable in self.variables_under(name) if name in LOCKERS else ():
+        for variable in self.variables_under(name) if name == LOCKER else ():
             if variable != "TENURE_ENDPOINTS":  # run() sets it
                 yield f"sets {name} {variable}"
         if len(command) == 1:

@@ -43,11 +43,12 @@ class Members:
     def endpoint(self, name):
         return f"{self.address}:{2379 + 10 * self.names.index(name)}"
 
-    def start(self, name, words):
+    def start(self, name, words, **variables):
         with open(self.folder / f"{name}.log", "a") as log:
             self.processes[name] = subprocess.Popen(
                 list(map(str, words)), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log,
-                text=True, cwd=self.folder, env=cluster.environment(ETCD_BCRYPT_COST="4"))
+                text=True, cwd=self.folder,
+                env=cluster.environment(ETCD_BCRYPT_COST="4", **variables))
 
     def start_server(self, name, build, *flags, lease="1s"):
         peers = ",".join(f"{one}={self.peer(one)}" for one in self.names)
@@ -61,10 +62,14 @@ class Members:
         for name in self.names:
             self.call(name, "/health")
 
+    def start_program(self, name, program, **variables):
+        peers = [word for one in self.names for word in (one, self.peer(one))]
+        self.start(name, [program, name, name, *(peers if len(self.names) > 1 else [])],
+                   **variables)
+
     def start_programs(self, program):
-        peers = [word for name in self.names for word in (name, self.peer(name))]
         for name in self.names:
-            self.start(name, [program, name, name, *(peers if len(self.names) > 1 else [])])
+            self.start_program(name, program)
 
     def tenure(self, build, *words, **variables):
         status, out, err = cluster.run([build / "bin/tenure", *words], PATIENCE, cwd=self.folder,

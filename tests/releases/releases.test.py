@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""This build opens the data of each release, and supports the interface of each release.
+"""This build opens the data of each release, and supports the interface of the last one.
 
 record.py has made the files in the folders of the releases. The test needs no build of a release.
 """
@@ -19,15 +19,18 @@ from releases import HERE, PATCH_FOR_TRIAL, RELEASES, SOURCE, must
 
 import tap  # members.py has added its folder
 
-NOT_TRIED = {
-    "sets tenure hold TENURE_TABLE",  # withdrawn: former_releases.md has what to do
-    "reads tenured TENURED_CLUSTER",  # it takes any text, so no bad value shows that it is read
+# What the present version removes on purpose from the last release. Empty this after a release.
+REMOVED = {
+    "field /v1/status .quarantine_ms",
+    "field /v1/status .tables[].quarantine_ms",
+    "metric tenure_lease_quarantined_total",
+    "metric tenure_quarantine_seconds",
 }
 
 
 def broken_promises(release, servers):
     interface = Interface(cluster.BUILD, servers)
-    lines = set((HERE / release / "interface.txt").read_text().splitlines()) - NOT_TRIED
+    lines = set((HERE / release / "interface.txt").read_text().splitlines()) - REMOVED
 
     def all_hold():
         interface.look_again()
@@ -46,8 +49,9 @@ def try_kind(release, kind, answers, folder):
         one.check(cluster.BUILD, cluster.BUILD / "tests/release_groups", answers)
         results[opens] = ""
         if kind == "three_servers":
-            results[f"the_interface_of_{release}_is_offered"] = "\n".join(
-                broken_promises(release, one))
+            if release == RELEASES[-1]:
+                results[f"the_interface_of_{release}_is_offered"] = "\n".join(
+                    broken_promises(release, one))
             login = ["--user", f"root:{stored.PASSWORD}"] if "store" in answers else []
             results[f"the_stores_of_{release}_are_equal"] = cluster.compare_stores(
                 one.endpoint("c"), *login)

@@ -149,8 +149,10 @@ class Store:
         return {**self.content(), **self.history(), **self.identity()}
 
 
-def take_token(members, name, table, lock):
-    granted = members.call(name, "/v1/acquire", {"name": lock, "table": table, "wait_ms": 10_000})
+def take_token(members, name, table, lock, has_users=False):
+    login = Store(members, name).log_in().login if has_users else None
+    granted = members.call(name, "/v1/acquire", {"name": lock, "table": table, "wait_ms": 10_000},
+                           login)
     # Ignore the response: on a slow machine the lock may have expired.
     members.send(name, "POST", "/v1/release", {"holding": granted["holding"]}).close()
     return granted["token"]
@@ -195,7 +197,7 @@ class Servers(Members):
         """Leaves the servers running."""
         self.start_servers(build)
         for (table, lock, token), name in zip(stored["tokens"], itertools.cycle(self.names)):
-            if (later := take_token(self, name, table, lock)) <= token:
+            if (later := take_token(self, name, table, lock, "store" in stored)) <= token:
                 raise Failed(f"{lock} gets the token {later} after {token}")
         revision = 1
         if "store" in stored:
@@ -231,7 +233,7 @@ class Witnessed(Members):
         Store(self, "b").everything()
         self.processes["b"].kill()
         self.processes["b"].wait()
-        token = take_token(self, "a", *LOCKS[0])  # waits until a and c work without b
+        token = take_token(self, "a", *LOCKS[0], has_users=True)  # a and c work without b
         Store(self, "a").everything()
         store.log_in().fill(2)
         stored = {"token": token, "store": store.everything(), "witnesses": self.roles("a")}
@@ -242,7 +244,7 @@ class Witnessed(Members):
         """Server a starts last, so b must get the writes from the witness's directory."""
         self.start_some(build, "bc")
         compare(stored["store"], Store(self, "b").everything(), "b")
-        if (later := take_token(self, "b", *LOCKS[0])) <= stored["token"]:
+        if (later := take_token(self, "b", *LOCKS[0], has_users=True)) <= stored["token"]:
             raise Failed(f"the token {later} comes after {stored['token']}")
         self.start_some(build, "a")
         compare(stored["store"], Store(self, "a").everything(), "a")

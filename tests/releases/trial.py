@@ -3,8 +3,9 @@
 
 trial.patch adds a feature level with an option, a command of the store and a record of the log.
 The upgrade from this build to the patched one must pass, and the patched one must open what the
-releases have stored. Then the command and the record each ignore the level, and the upgrade must
-fail. The patched tree is in build/trial. TN_BUILD_DIR names the unpatched build.
+releases have stored. Its simulator must run upgrades from the floor to the new level. Then the
+command and the record each ignore the level, and the upgrade must fail. The patched tree is in
+build/trial. TN_BUILD_DIR names the unpatched build.
 """
 import re
 import shutil
@@ -18,13 +19,16 @@ import tap  # members.py has added its folder
 
 TREE = SOURCE / "build" / "trial"
 FOLDERS = ("include", "src", "tests", "bench", "examples", "packaging", "man")
-TARGETS = ("bin/tenured", "bin/tenure", "bin/tenure-sim", "release_groups")
+TARGETS = ("bin/tenured", "bin/tenure", "bin/tenure-sim", "release_groups",
+           "tests/upgrades_test")
+SEEDS_CASE = "members_are_upgraded_and_go_back_under_faults"
 FEATURES = ("TN_FEATURE_TRIAL_COMMAND", "TN_FEATURE_TRIAL_RECORD")
 
 
 def failures_of(*words):
     """Runs a test on the patched tree. Returns the names of its failed steps, and its output."""
-    environment = cluster.environment(TN_BUILD_DIR=str(compile_tree(TREE, TARGETS)))
+    environment = cluster.environment(TN_BUILD_DIR=str(compile_tree(TREE, TARGETS)),
+                                      CMOCKA_MESSAGE_OUTPUT="TAP")
     done = subprocess.run(words, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           text=True, check=False)
     failed = re.findall(r"^not ok \d+ - (.*)$", done.stdout, re.MULTILINE)
@@ -45,6 +49,8 @@ def main():
                         ("the_upgrade_passes", upgrade)):
         failed, output = failures_of(*words)
         suite.check(name, not failed, output)
+    failed, output = failures_of(TREE / "build/tests/upgrades_test")
+    suite.check("the_simulator_runs_upgrades", not failed and SEEDS_CASE in output, output)
     levels = TREE / "src/common/node_base/feature_level.h"
     text = levels.read_text()
     for feature in FEATURES:

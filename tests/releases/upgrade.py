@@ -265,9 +265,10 @@ def snapshots_and_imports_wait_for_the_level(world):
     for member in (source, target):
         eventually("a store is open", lambda: world.attempt(
             world.operator, f"tenure get /none --endpoints {member}")[0] == 3)
-    said = world.sh(world.operator, f"tenure put /moved 1 --endpoints {source}\n"
-                    f"tenure migrate --timeout 60s --from {source} --to {target}")
-    expect("only keys and leases are copied" in said, "a warning comes first", said)
+    command = f"tenure migrate --timeout 60s --from {source} --to {target}"
+    world.sh(world.operator, f"tenure put /moved 1 --endpoints {source}")
+    expect(world.attempt(world.operator, command)[0] == 1, "an exact copy is refused")
+    world.sh(world.operator, f"{command} --keys-only")
     world.sh(world.operator, f"tenure get /moved --timeout 60s --endpoints {world.c.address}:3379")
     for server in servers:
         expect(server.poll() is None, "no member has stopped at an unknown command")

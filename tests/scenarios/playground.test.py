@@ -9,6 +9,7 @@
 # packages: browser playground
 import itertools
 import json
+import os
 import pathlib
 import re
 import runpy
@@ -280,6 +281,52 @@ def own_log(window):
                 shown == [window.text(part) for part in ("#player", "#cards")], address)
 
 
+def learner(window):
+    def reload():
+        window.call("/refresh", {})
+        window.rest()
+
+    def seen():
+        return [window.text(part) for part in ("#player", "#cards", "#verdict")]
+
+    def picture(name):
+        for look in LOOKS[::3] if "PICTURES" in os.environ else ():
+            window.pretend(*look)
+            window.value("byId('verdict').scrollIntoView({block: 'center'})")
+            window.picture(f"{os.environ['PICTURES']}/{name}-{look[0]}.png")
+
+    window.load(f"{PAGE.as_uri()}#story=lease_lost_master")
+    while not window.owners():
+        window.clicks("#step")
+    left_at, last = window.steps()
+    window.clicks("#life-1", "#step")
+    suite.check("an_owner_that_is_killed_early_leads_to_advice",
+                'Press "Take the lock"' in window.text("#verdict"), window.text("main"))
+    picture("advice")
+    before = seen()
+    reload()
+    suite.check("a_reload_keeps_the_run", seen() == before and "crash node=1" in window.commands(),
+                seen())
+    window.clicks("#lock-2")
+    for _ in range(40):
+        if not window.owners():
+            window.clicks("#step")
+    suite.check("the_advice_leads_to_a_new_owner", window.owners() == ["Node 2"], seen())
+    window.clicks("#resume")
+    suite.check("a_button_returns_to_the_story", window.steps()[1] == last
+                and window.steps()[0] <= left_at and not window.text("#verdict"), seen())
+    window.visit(story="log_equal_ballots_resolved", step=99)
+    suite.check("two_leaders_are_explained", window.owners() == ["Node 1", "Node 5"]
+                and "That is safe" in window.text("#answer"), seen())
+    window.clicks("#step", "#step")
+    picture("answer")
+    reload()
+    suite.check("a_step_past_the_end_keeps_the_answer", window.commands()[-1] == "run steps=2"
+                and "The answer" in window.text("#verdict"), seen())
+    window.load(window.value("location.href").replace("99", "1"))
+    suite.check("another_link_opens_its_own_run", window.steps()[0] == 1, seen())
+
+
 def all_files(window):
     paths = sorted(HERE.glob("*.txt"))
     different = [path.name for path in paths if path.read_text() !=
@@ -316,7 +363,7 @@ def picture(window):
 
 def everything(window):
     suite.check("the_page_has_at_most_one_and_a_half_megabytes", PAGE.stat().st_size <= 1_500_000)
-    for part in (stories, breaks, newcomer, own_lock, own_log, all_files, bad_links):
+    for part in (stories, breaks, newcomer, own_lock, own_log, learner, all_files, bad_links):
         part(window)
     errors = window.errors()
     suite.check("the_console_has_no_error", not errors, errors)

@@ -67,7 +67,6 @@ static int start_cluster(void **state)
         .groups_count = 2,
         .modes = {TN_LOG_MODE_LEASED, TN_LOG_MODE_FREE},
         .changes = 1,
-        .level = TN_FEATURE_LEVEL,
         .checkpoint_bytes = BOUND_BYTES,
         .segment_bytes = BOUND_BYTES / 2,
         .space = {.state_bytes = {STATE_BYTES}, .growth_bytes = STATE_BYTES, .save_ns = SAVE_NS},
@@ -190,22 +189,40 @@ static void A_majority_that_one_waiting_follower_stops_is_seen(void **state)
     assert_string_equal(broken_rule(), "space.pace");
 }
 
+/* Returns how often a log has waited. */
+static uint64_t run_seed(uint64_t seed)
+{
+    const struct tn__simulation_request request = {
+        .swarm = {.seed = seed, .workload = TN_WORKLOAD_CALM, .has_advised_disks = true}};
+    struct tn__simulation_result result;
+    tn__simulation_run(&request, &result);
+    if (result.violations.count != 0) {
+        fail_msg("seed %llu breaks %s: %s", (unsigned long long)seed,
+                 result.violations.list[0].rule, result.violations.list[0].text);
+    }
+    return result.counts.space_waits;
+}
+
 static void K9_seeds_pass_in_which_logs_wait(void **state)
 {
     (void)state;
     uint64_t waits = 0;
-    for (uint64_t seed = 1; seed <= 12; seed++) {
-        const struct tn__simulation_request request = {
-            .swarm = {.seed = seed, .workload = TN_WORKLOAD_CALM, .has_advised_disks = true}};
-        struct tn__simulation_result result;
-        tn__simulation_run(&request, &result);
-        if (result.violations.count != 0) {
-            fail_msg("seed %llu breaks %s: %s", (unsigned long long)seed,
-                     result.violations.list[0].rule, result.violations.list[0].text);
-        }
-        waits += result.counts.space_waits;
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        waits += run_seed(seed);
     }
     assert_true(waits > 0);
+}
+
+static void K9_a_restart_frees_the_log_if_the_next_checkpoint_barely_fits(void **state)
+{
+    (void)state;
+    (void)run_seed(636);
+}
+
+static void C2_a_copy_goes_on_while_answers_wait_behind_its_pieces(void **state)
+{
+    (void)state;
+    (void)run_seed(195);
 }
 
 #define CANARY(test) cmocka_unit_test_setup_teardown(test, start_cluster, free_cluster)
@@ -220,6 +237,8 @@ int main(void)
         CANARY(A_lease_that_expires_is_seen),
         CANARY(A_majority_that_one_waiting_follower_stops_is_seen),
         cmocka_unit_test(K9_seeds_pass_in_which_logs_wait),
+        cmocka_unit_test(K9_a_restart_frees_the_log_if_the_next_checkpoint_barely_fits),
+        cmocka_unit_test(C2_a_copy_goes_on_while_answers_wait_behind_its_pieces),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -50,7 +50,6 @@ static int start_cluster(void **state)
         .groups_count = 2,
         .modes = {TN_LOG_MODE_LEASED, TN_LOG_MODE_FREE},
         .changes = 1,
-        .level = TN_FEATURE_LEVEL,
         .log.window_slots = 8,
         .lease = {.tables_count = 1,
                   .tables = {{.proposer_ns = TN_SECOND, .names_max = 16, .contended_max = 16}}}};

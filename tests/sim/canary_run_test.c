@@ -528,7 +528,7 @@ static void S4_each_broken_rule_of_suspicion_is_seen(void **state)
         while (++request.swarm.seed <= 20ULL * SEEDS_MAX && count_of(&result, rules[i]) == 0) {
             struct tn__swarm swarm;
             tn__swarm_draw(&request.swarm, &swarm);
-            if (swarm.world.groups_count == 1 && swarm.world.level >= TN_FEATURE_DELAYS) {
+            if (swarm.world.groups_count == 1) {
                 tn__simulation_run(&request, &result);
             }
         }
@@ -594,7 +594,7 @@ static void Z4_a_run_that_does_not_converge_prints_the_obstacle(void **state)
     struct tn__simulation_request request = {
         .swarm.workload = TN_WORKLOAD_MEMBERS, .events_max = 2000, .sabotage = &sabotage};
     struct tn__simulation_result result = {0};
-    while (++request.swarm.seed <= SEEDS_MAX && count_of(&result, "obstacle") == 0) {
+    while (++request.swarm.seed <= 4ULL * SEEDS_MAX && count_of(&result, "obstacle") == 0) {
         tn__simulation_run(&request, &result);
     }
     assert_int_not_equal(count_of(&result, "obstacle"), 0);

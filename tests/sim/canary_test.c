@@ -127,7 +127,6 @@ static void H14_allows_a_second_owner_only_by_the_adoption_of_the_same_lock(void
     for (uint32_t way = ADOPTS; way <= JUMPS; way++) {
         struct world_script script;
         struct tn__world_options options = three();
-        options.level = TN_FEATURE_ADOPTION;
         script_begin(&script, &options);
         struct tn_request request = {.kind = TN_REQUEST_ACQUIRE, .name_bytes = 1, .name = "a"};
         tn__request_set_tag(&request, 7);
@@ -179,7 +178,10 @@ static void A4_without_restart_wait_a_restart_gives_two_owners_and_L1_sees_it(vo
         tn__world_run(script.world, script.world->now + 2 * TN_MILLISECOND);
         script_finish_writes(&script);
     }
-    node_0_wins(&script);
+    tn__world_ask(script.world, 0, TN_REQUEST_ACQUIRE, "a");
+    script_deliver(&script, 3);
+    assert_int_equal(script_violations(&script, "inv.L4"), 1); /* the stored wait is too short */
+    assert_int_equal(script.world->violations.count, 1);
     tn__world_crash(script.world, 1, TN_SIM_DISK_ANY, 0);
     assert_int_equal(tn__world_start(script.world, 1), 0);
     tn__world_run(script.world, script.world->now + 2 * TN_MILLISECOND);

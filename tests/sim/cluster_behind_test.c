@@ -49,10 +49,6 @@ static void begin(struct story *story)
     are_logs_stuck = are_leases_stuck = false;
     deaf = mute = asked_for_checkpoint = 0;
     story_begin_unjudged(story, 3, 0);
-    for (uint32_t i = 0; i < STORY_PLACES; i++) {
-        story->world->processes[i].level = TN_FEATURE_LEVEL;
-        story->world->processes[i].level_known = TN_FEATURE_LEVEL;
-    }
     story->world->hooks = (struct tn__world_hooks){.context = story, .sent = frame_sent};
 }
 

@@ -11,7 +11,6 @@
 
 #include <tenure/error.h>
 
-#include "common/node_base/feature_level.h"
 #include "paxos/disk/wal_codec.h"
 #include "paxos/log/log_machine.h"
 #include "support/cluster_story.h"
@@ -79,13 +78,6 @@ static void G2_a_member_that_may_stop_can_be_lost(void **state)
     story_end(&story);
 }
 
-static void set_level(struct story *story, uint32_t level)
-{
-    for (uint32_t i = 0; i < STORY_PLACES; i++) {
-        story->world->processes[i].level = story->world->processes[i].level_known = level;
-    }
-}
-
 /* With empty directories, a and b could bootstrap a second cluster from their list. */
 static void G1_newcomers_get_no_majority_beside_an_old_list(void **state)
 {
@@ -94,7 +86,6 @@ static void G1_newcomers_get_no_majority_beside_an_old_list(void **state)
     const struct tn__newcomer e = {.name = "e", .address = "e", .disk_id = (uint8_t[16]){99}};
     uint32_t place;
     story_begin_unjudged(&story, 2, 0);
-    set_level(&story, TN_FEATURE_OLD_LISTS);
     story.world->options.listed_count = 2;
     story_start(&story, 2);
     story_join(&story, "c");
@@ -110,7 +101,6 @@ static void G6_an_order_that_can_still_commit_is_not_refused(void **state)
     (void)state;
     struct story story;
     story_begin_unjudged(&story, 3, 0);
-    set_level(&story, TN_FEATURE_LEVEL);
     story_start(&story, 3);
     story_await_voters(&story, 3);
     struct tn__members_order order = {
@@ -129,7 +119,6 @@ static void G6_an_order_that_can_still_commit_is_not_refused(void **state)
 static uint32_t join_until_it_votes(struct story *story)
 {
     story_begin_unjudged(story, 3, 0);
-    set_level(story, TN_FEATURE_LEVEL);
     story->judge = tn__log_judge_new(story->world);
     story_start(story, 3);
     story_await_voters(story, 3);
@@ -203,10 +192,12 @@ static void W3_a_voter_stays_until_those_that_remain_can_decide(void **state)
     story_begin(&story, 3);
     story_await_voters(&story, 3);
     story_write_at(&story, 1);
-    lose_log(&story, 0);
-    assert_int_equal(tn__world_remove(story.world, 0, "b"), TN_ERROR_NO_QUORUM);
-    /* At this feature level, c gets no report of the damage, and accepts the order. */
     assert_int_equal(tn__world_remove(story.world, 2, "b"), TN_ERROR_BUSY);
+    for (tn_time end = story.world->now + STORY_PATIENCE_NS;
+         tn__world_roster(story.world, 2)->leaving == 0;) {
+        assert_true(tn__world_step(story.world, end));
+    }
+    lose_log(&story, 0); /* the order is accepted, and b still votes */
     story_pass(&story, 60 * TN_SECOND);
     assert_int_equal(story_roster(&story)->leaving, 2);
     assert_int_equal(story_roster(&story)->voters, 7);
@@ -333,7 +324,6 @@ static void G2_a_configuration_that_is_committed_late_is_replaced(void **state)
     (void)state;
     struct story story;
     story_begin_unjudged(&story, 3, 0);
-    set_level(&story, TN_FEATURE_LEVEL);
     story_start(&story, 3);
     story_await_voters(&story, 3);
     story_write_at(&story, 0);
@@ -769,7 +759,6 @@ static void W3_a_learner_of_a_group_stays_damaged_until_it_has_fetched_its_log(v
     struct story story;
     story_begin_unjudged(&story, 3, 0);
     struct tn__world *world = story.world;
-    set_level(&story, TN_FEATURE_LEVEL);
     snprintf(world->options.founders[0], sizeof(world->options.founders[0]), "a");
     story_start(&story, 3);
     story_pass(&story, 10 * TN_SECOND);
@@ -807,7 +796,6 @@ static void W3_the_repair_of_a_wal_does_not_cover_a_group_that_the_member_has_le
     struct story story;
     story_begin_unjudged(&story, 4, 0);
     struct tn__world *world = story.world;
-    set_level(&story, TN_FEATURE_LEVEL);
     snprintf(world->options.founders[0], sizeof(world->options.founders[0]), "a,b,c,d");
     story_start(&story, 4);
     story_pass(&story, 10 * TN_SECOND);

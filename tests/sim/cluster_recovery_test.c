@@ -456,32 +456,24 @@ static void keep_id(void *id, const struct tn__sight *sight)
     }
 }
 
-static void N4_a_registration_waits_until_the_survivor_has_raised_its_level(void **state)
+static void N4_the_first_registration_at_a_survivor_gets_a_tagged_id(void **state)
 {
     (void)state;
-    for (int is_upgraded = 0; is_upgraded <= 1; is_upgraded++) {
-        struct story story;
-        uint64_t id = 0;
-        story_begin_unjudged(&story, 3, 0);
-        struct tn__world_process *processes = story.world->processes;
-        for (uint32_t i = 0; i < 3; i++) {
-            processes[i].level = processes[i].level_known = TN_FEATURE_TAGGED_IDS - 1;
-        }
-        story_start(&story, 3);
-        story_write_at(&story, 0);
-        tn__world_lose(story.world, 1);
-        tn__world_lose(story.world, 2);
-        tn__world_crash(story.world, 0, TN_SIM_DISK_PROCESS_ONLY, 0);
-        processes[0].level_known = is_upgraded ? TN_FEATURE_LEVEL : TN_FEATURE_TAGGED_IDS - 1;
-        assert_int_equal(tn__world_recover(story.world, 0), TN_OK);
-        assert_int_equal(tn__world_start(story.world, 0), TN_OK);
-        tn__world_observe(story.world, keep_id, &id);
-        tn__world_register(story.world, 0, 0, 1, 10 * TN_SECOND);
-        story_pass(&story, 10 * TN_SECOND);
-        assert_int_not_equal(id, 0);
-        assert_int_equal(tn__once_id_is_tagged(id), is_upgraded);
-        story_end(&story);
-    }
+    struct story story;
+    uint64_t id = 0;
+    story_begin_unjudged(&story, 3, 0);
+    story_start(&story, 3);
+    story_write_at(&story, 0);
+    tn__world_lose(story.world, 1);
+    tn__world_lose(story.world, 2);
+    tn__world_crash(story.world, 0, TN_SIM_DISK_PROCESS_ONLY, 0);
+    assert_int_equal(tn__world_recover(story.world, 0), TN_OK);
+    assert_int_equal(tn__world_start(story.world, 0), TN_OK);
+    tn__world_observe(story.world, keep_id, &id);
+    tn__world_register(story.world, 0, 0, 1, 10 * TN_SECOND);
+    story_pass(&story, 10 * TN_SECOND);
+    assert_true(tn__once_id_is_tagged(id));
+    story_end(&story);
 }
 
 int main(void)
@@ -501,7 +493,7 @@ int main(void)
         cmocka_unit_test(G4_a_group_with_only_a_damaged_checkpoint_needs_accept_loss),
         cmocka_unit_test(G5_a_member_that_fetches_slot_1_again_gets_the_voters_of_the_others),
         cmocka_unit_test(V4_a_single_member_that_deletes_a_damaged_group_votes_in_the_next_one),
-        cmocka_unit_test(N4_a_registration_waits_until_the_survivor_has_raised_its_level),
+        cmocka_unit_test(N4_the_first_registration_at_a_survivor_gets_a_tagged_id),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

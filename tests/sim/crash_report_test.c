@@ -99,7 +99,6 @@ static int begin_with_witness(void **state)
                                         .groups_count = 2,
                                         .once_max = 30,
                                         .changes = 1,
-                                        .level = TN_FEATURE_LEVEL,
                                         .has_witnesses = 1,
                                         .witnesses_count = 1};
     options.modes[0] = TN_LOG_MODE_LEASED;

@@ -79,11 +79,13 @@ static void F3_a_member_with_other_members_is_refused(void **state)
     compare(other_members, "inv.L1");
 }
 
-/* Here the acceptors have a second line of defence: they answer no Prepare of other durations. All
- * else that a member with them does would count. */
+/* Only members without disks need equal durations. Here the acceptors have a second line of
+ * defence: they answer no Prepare of other durations. All else that such a member does would
+ * count. */
 static void other_durations(struct world_script *script, uint32_t untold)
 {
     struct tn__world_options options = world_of(3, 0);
+    options.lease.diskless = 1;
     script_begin(script, &options);
     restart(script, 0, TN_MISTAKE_DURATIONS | untold);
     ask(script, 0, 0x07);

@@ -15,15 +15,10 @@
 #define WINDOW_SLOTS 8U /* of the stories */
 #define OTHER_WINDOW_SLOTS 256U
 
-static void begin_at_level(struct story *story, uint32_t founders, uint32_t level)
+static void begin(struct story *story, uint32_t founders)
 {
     story_begin_unjudged(story, founders, 0);
-    if (level >= TN_FEATURE_GROUP_SETTINGS) { /* else members may differ, which the judge forbids */
-        story->judge = tn__log_judge_new(story->world);
-    }
-    for (uint32_t i = 0; i < STORY_PLACES; i++) {
-        story->world->processes[i].level = story->world->processes[i].level_known = level;
-    }
+    story->judge = tn__log_judge_new(story->world);
 }
 
 static struct tn_log_status status_of(const struct story *story, uint32_t process)
@@ -31,12 +26,11 @@ static struct tn_log_status status_of(const struct story *story, uint32_t proces
     return tn__world_log_status(story->world, process, 0);
 }
 
-/* Restart the process with the newest build and this window. */
+/* Restart the process with this window. */
 static void restart_with(struct story *story, uint32_t process, uint32_t window_slots)
 {
     tn__world_crash(story->world, process, TN_SIM_DISK_LOSE_ALL, 0);
     story->world->processes[process].window_slots = window_slots;
-    story->world->processes[process].level_known = TN_FEATURE_LEVEL;
     assert_int_equal(tn__world_start(story->world, process), TN_OK);
 }
 
@@ -58,23 +52,24 @@ static void grow_to_three(struct story *story)
     story_pass(story, 5 * TN_SECOND);
 }
 
-/* With the larger window, the initial member would assume that it is the only voter. */
-static void restart_the_founder_alone(struct story *story)
+/* With the larger window, the first member would assume that the founders are still the voters. */
+static void restart_the_founder_alone(struct story *story, uint32_t count)
 {
-    tn__world_crash(story->world, 1, TN_SIM_DISK_LOSE_ALL, 0);
-    tn__world_crash(story->world, 2, TN_SIM_DISK_LOSE_ALL, 0);
+    for (uint32_t i = 1; i < count; i++) {
+        tn__world_crash(story->world, i, TN_SIM_DISK_LOSE_ALL, 0);
+    }
     restart_with(story, 0, OTHER_WINDOW_SLOTS);
     assert_int_equal(status_of(story, 0).window_slots, WINDOW_SLOTS);
-    assert_int_equal(status_of(story, 0).voters, 7);
+    assert_int_equal(status_of(story, 0).voters, (1U << count) - 1);
 }
 
 static void G7_a_new_group_keeps_its_window_without_a_checkpoint(void **state)
 {
     (void)state;
     struct story story;
-    begin_at_level(&story, 1, TN_FEATURE_GROUP_SETTINGS);
+    begin(&story, 1);
     grow_to_three(&story);
-    restart_the_founder_alone(&story);
+    restart_the_founder_alone(&story, 3);
     story_end(&story);
 }
 
@@ -82,7 +77,7 @@ static void G7_founders_take_the_window_of_one_of_them(void **state)
 {
     (void)state;
     struct story story;
-    begin_at_level(&story, 3, TN_FEATURE_GROUP_SETTINGS);
+    begin(&story, 3);
     for (uint32_t i = 0; i < 3; i++) {
         story.world->processes[i].window_slots = OTHER_WINDOW_SLOTS >> 2 * i;
     }
@@ -101,7 +96,6 @@ static void G7_a_free_group_has_no_lease_at_a_member_that_opened_it_as_leased(vo
     (void)state;
     struct story story;
     story_begin_unjudged(&story, 1, 0); /* the judge takes `modes` for the group's own */
-    story.world->processes[0].level = TN_FEATURE_GROUP_SETTINGS;
     story.world->options.modes[0] = TN_LOG_MODE_FREE;
     story_start(&story, 1);
     story_write_at(&story, 0);
@@ -118,27 +112,46 @@ static void G7_a_free_group_has_no_lease_at_a_member_that_opened_it_as_leased(vo
     story_end(&story);
 }
 
-/* A cluster that has grown at level 2 is upgraded. Its last member gets this window. */
-static void upgrade_a_grown_cluster(struct story *story, uint32_t last_window_slots)
+/* Releases below feature level 3 have stored such foundings, without a window and a mode. */
+static void found_without_settings(struct story *story)
 {
-    begin_at_level(story, 1, TN_FEATURE_GROUP_SETTINGS - 1);
-    grow_to_three(story);
-    for (uint32_t i = 0; i < 3; i++) {
-        assert_int_equal(status_of(story, 2).recorded, 0);
-        restart_with(story, i, i == 2 ? last_window_slots : WINDOW_SLOTS);
-        story_pass(story, 5 * TN_SECOND);
-    }
+    struct tn__replica *replica = story->world->processes[0].replica;
+    uint8_t bytes[TN_ENVELOPE_BYTES_MIN + TN_ROSTER_BYTES_MAX];
+    uint32_t length =
+        tn__founding_write(bytes + TN_ENVELOPE_BYTES_MIN, story_roster(story), &(uint32_t){0}, 1);
+    assert_int_equal(tn__replica_decide(replica, bytes, TN_ENVELOPE_BYTES_MIN + length),
+                     TN_ERROR_BUSY);
+    tn__replica_flush(replica);
+    story_pass(story, 5 * TN_SECOND);
+}
+
+/* An old group loses its fifth member while c is down, so it records nothing yet. Then c starts
+ * with this window.
+ * There is no judge, because it forbids members that differ. */
+static void change_an_old_group(struct story *story, uint32_t last_window_slots)
+{
+    story_begin_unjudged(story, 5, 1);
+    story_start(story, 5);
+    story_await_voters(story, 5);
+    found_without_settings(story);
+    tn__world_crash(story->world, 2, TN_SIM_DISK_LOSE_ALL, 0);
+    tn__world_open_group(story->world, 0);
+    story_write_at(story, 0);
+    story_leave(story, "e");
+    story_pass(story, 20 * TN_SECOND);
+    assert_int_equal(status_of(story, 0).voters, 15);
+    assert_int_equal(status_of(story, 0).recorded, 0);
+    restart_with(story, 2, last_window_slots);
     story_pass(story, 10 * TN_SECOND);
-    assert_int_equal(tn__replica_level(story->world->processes[0].replica), TN_FEATURE_LEVEL);
 }
 
 static void G7_an_old_group_records_what_all_members_state(void **state)
 {
     (void)state;
     struct story story;
-    upgrade_a_grown_cluster(&story, WINDOW_SLOTS);
-    assert_recorded(&story, 3, WINDOW_SLOTS);
-    restart_the_founder_alone(&story);
+    change_an_old_group(&story, WINDOW_SLOTS);
+    assert_recorded(&story, 4, WINDOW_SLOTS);
+    restart_the_founder_alone(&story, 4);
     story_end(&story);
 }
 
@@ -146,18 +159,19 @@ static void G7_members_that_differ_record_nothing_and_change_no_voters(void **st
 {
     (void)state;
     struct story story;
-    upgrade_a_grown_cluster(&story, OTHER_WINDOW_SLOTS);
+    change_an_old_group(&story, OTHER_WINDOW_SLOTS);
     uint32_t version = status_of(&story, 0).configuration;
-    story.world->processes[3].level_known = TN_FEATURE_LEVEL;
-    (void)story_join(&story, "d");
+    uint32_t f = story_join(&story, "f");
     story_pass(&story, 20 * TN_SECOND);
     assert_int_equal(status_of(&story, 0).recorded, 0);
     assert_int_equal(status_of(&story, 0).configuration, version);
-    assert_int_equal(story_roster(&story)->voters, 7);
+    assert_int_equal(story_roster(&story)->voters, 15);
     restart_with(&story, 2, WINDOW_SLOTS);
-    story_await_voters(&story, 4);
-    story_write_at(&story, 3);
+    story_await_voters(&story, 5);
+    story_write_at(&story, f);
     assert_recorded(&story, 4, WINDOW_SLOTS);
+    assert_int_equal(status_of(&story, f).recorded, 1);
+    assert_int_equal(status_of(&story, f).window_slots, WINDOW_SLOTS);
     story_end(&story);
 }
 
@@ -165,17 +179,18 @@ static void G7_a_newcomer_that_has_misread_the_log_stops_at_the_record(void **st
 {
     (void)state;
     struct story story;
-    upgrade_a_grown_cluster(&story, WINDOW_SLOTS);
-    story.world->processes[3].window_slots = OTHER_WINDOW_SLOTS;
-    story.world->processes[3].level_known = TN_FEATURE_LEVEL;
-    (void)story_join(&story, "d");
+    change_an_old_group(&story, WINDOW_SLOTS);
+    story.world->processes[STORY_PLACES - 1].window_slots = OTHER_WINDOW_SLOTS;
+    uint32_t f = story_join(&story, "f");
     story_pass(&story, 15 * TN_SECOND);
-    assert_int_equal(status_of(&story, 3).state, TN_LOG_STATE_STOPPED);
-    assert_int_equal(story_roster(&story)->voters, 7);
-    restart_with(&story, 3, OTHER_WINDOW_SLOTS);
-    story_await_voters(&story, 4);
-    story_write_at(&story, 3);
+    assert_int_equal(status_of(&story, f).state, TN_LOG_STATE_STOPPED);
+    assert_int_equal(story_roster(&story)->voters, 15);
+    restart_with(&story, f, OTHER_WINDOW_SLOTS);
+    story_await_voters(&story, 5);
+    story_write_at(&story, f);
     assert_recorded(&story, 4, WINDOW_SLOTS);
+    assert_int_equal(status_of(&story, f).recorded, 1);
+    assert_int_equal(status_of(&story, f).window_slots, WINDOW_SLOTS);
     story_end(&story);
 }
 
@@ -198,7 +213,6 @@ G7_a_group_that_an_operator_founds_with_a_witness_records_before_it_changes(void
     story_begin_unjudged(&story, 3, 1);
     story.world->options.moves_groups = 1;
     for (uint32_t i = 0; i < STORY_PLACES; i++) {
-        story.world->processes[i].level = story.world->processes[i].level_known = TN_FEATURE_LEVEL;
         story.world->processes[i].window_slots = OTHER_WINDOW_SLOTS;
     }
     story_start(&story, 3);
@@ -225,7 +239,7 @@ static void G7_a_member_that_stood_aside_as_if_the_group_were_free_can_lead_it(v
 {
     (void)state;
     struct story story;
-    begin_at_level(&story, 1, TN_FEATURE_LEVEL);
+    begin(&story, 1);
     grow_to_three(&story);
     for (uint32_t i = 1; i < 3; i++) {
         story.world->processes[i].groups[0].log->stands_aside = 1;

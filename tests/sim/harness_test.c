@@ -138,6 +138,32 @@ static void a_plain_struct_needs_only_draw_and_bad_options_are_explained(void **
     assert_says("/dev/null can't be used");
 }
 
+/* The first try fails at the member that has proposed the value. */
+static int add_at_the_second_try(void *data, const struct tn_execution *execution)
+{
+    return execution->retries == 0 && execution->proposed_here ? TN_ERROR_IO : add(data, execution);
+}
+
+static int find_disk_full(void *data, const struct tn_execution *execution)
+{
+    return *(const uint8_t *)execution->bytes % 8 == 7 ? TN_ERROR_DISK_FULL : add(data, execution);
+}
+
+static void an_error_of_the_disk_counts_as_a_retry(void **state)
+{
+    (void)state;
+    uint64_t total = 0;
+    size_t length = 1;
+    struct tn_state_machine machine = {
+        .id = 1, .data = &total, .data_bytes = sizeof(total), .execute = add_at_the_second_try};
+    const struct tn_sim_options options = {
+        .machine = &machine, .context = &length, .draw = draw_byte, .seeds_count = 2};
+    assert_int_equal(tn_sim_run(&options, &report), TN_OK);
+    machine.execute = find_disk_full;
+    assert_int_equal(tn_sim_run(&options, &report), TN_ERROR_MACHINE);
+    assert_says("TN_ERROR_DISK_FULL");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -149,6 +175,7 @@ int main(void)
         cmocka_unit_test(a_broken_invariant_is_reported_in_its_own_words),
         cmocka_unit_test(the_seed_of_a_report_shows_the_same_again),
         cmocka_unit_test(a_plain_struct_needs_only_draw_and_bad_options_are_explained),
+        cmocka_unit_test(an_error_of_the_disk_counts_as_a_retry),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

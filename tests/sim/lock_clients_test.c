@@ -48,7 +48,6 @@ static void begin(struct stage *stage, uint64_t seed, uint32_t overstays)
     const struct tn__world_options options = {
         .nodes_count = 3,
         .seed = seed,
-        .level = TN_FEATURE_LEVEL,
         .lease = {.tables_count = 1, .tables = {{.proposer_ns = TN_SECOND, .names_max = 16}}}};
     const struct tn__lock_clients_options locks = {.seed = seed + 1,
                                                    .think_ns = 50 * TN_MILLISECOND,

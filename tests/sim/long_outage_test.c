@@ -39,7 +39,6 @@ static int miss_writes(void **state)
         .groups_count = 2,
         .modes = {TN_LOG_MODE_LEASED, TN_LOG_MODE_FREE},
         .changes = 1,
-        .level = TN_FEATURE_LEVEL,
         .checkpoint_bytes = BOUND_BYTES,
         .segment_bytes = BOUND_BYTES / 2,
         .space = {.state_bytes = {STATE_BYTES},

@@ -95,7 +95,6 @@ static void begin(enum tn_log_mode mode, tn_time round_trip_ns)
         .seed = 1,
         .nodes_count = NODES,
         .groups_count = 1,
-        .level = TN_FEATURE_LEVEL,
         .prepares = UINT32_MAX,
         .segment_bytes = 4U << 20,
         .modes = {mode},
@@ -262,7 +261,7 @@ static void N7_a_value_that_times_out_during_a_turn_is_not_proposed(void **state
     end();
 }
 
-/* A member that executes nothing sees no conflict, so it does not wait. Nor does release 0.4.0. */
+/* A member that executes nothing sees no conflict, so it does not wait. */
 static void N7_conflicts_with_a_member_that_does_not_wait_are_bounded(void **state)
 {
     (void)state;

@@ -50,6 +50,12 @@ static void A_mark_changes_a_run_only_by_its_action(void **state)
         struct tn__swarm_request request = next_request(seed, false);
         seed = request.seed;
         assert_in_range(seed, 1, 100);
+        struct tn__swarm swarm;
+        tn__swarm_draw(&request, &swarm);
+        if (swarm.world.compare_ns != 0 || swarm.world.value_budget_bytes != 0 ||
+            swarm.world.spreads != 0) {
+            continue; /* these come with `aims`, too */
+        }
         const struct tn__simulation_result aimed = run(request);
         request.aims = false;
         const struct tn__simulation_result plain = run(request);

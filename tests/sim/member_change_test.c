@@ -134,32 +134,26 @@ static void Z4_a_change_goes_on_if_only_a_dead_leader_knew_that_it_is_committed(
 }
 
 /* It stays connected, and has answered the leader's earlier heartbeats. */
-static void Z1_at_each_level_no_step_counts_on_a_member_that_has_frozen(void **state)
+static void Z1_no_step_counts_on_a_member_that_has_frozen(void **state)
 {
     (void)state;
-    for (uint32_t level = 1; level <= TN_FEATURE_LEVEL; level++) {
-        story_begin_unjudged(&story, 3, 0);
-        for (uint32_t i = 0; i < 3; i++) {
-            story.world->processes[i].level = story.world->processes[i].level_known = level;
-        }
-        story_start(&story, 3);
-        story_await_voters(&story, 3);
-        story_pass(&story, 5 * TN_SECOND);
-        tn_node_id id = tn__world_log_status(story.world, 0, STORY_CLUSTER_GROUP).leader;
-        uint32_t leader = (uint32_t)tn__roster_find(story_roster(&story), id);
-        uint32_t frozen = (leader + 1) % 3;
-        uint32_t leaver = (leader + 2) % 3;
-        const struct tn__roster *roster = tn__world_roster(story.world, leader);
-        tn__world_pause(story.world, frozen);
-        assert_int_equal(tn__world_remove(story.world, leader, roster->names[leaver]),
-                         TN_ERROR_BUSY);
-        story_pass(&story, 5 * TN_SECOND);
-        assert_int_equal(roster->leaving, 1U << leaver);
-        assert_int_equal(roster->voters, 7);
-        tn__world_resume(story.world, frozen, true);
-        story_await_voters(&story, 2);
-        story_end(&story);
-    }
+    story_begin_unjudged(&story, 3, 0);
+    story_start(&story, 3);
+    story_await_voters(&story, 3);
+    story_pass(&story, 5 * TN_SECOND);
+    tn_node_id id = tn__world_log_status(story.world, 0, STORY_CLUSTER_GROUP).leader;
+    uint32_t leader = (uint32_t)tn__roster_find(story_roster(&story), id);
+    uint32_t frozen = (leader + 1) % 3;
+    uint32_t leaver = (leader + 2) % 3;
+    const struct tn__roster *roster = tn__world_roster(story.world, leader);
+    tn__world_pause(story.world, frozen);
+    assert_int_equal(tn__world_remove(story.world, leader, roster->names[leaver]), TN_ERROR_BUSY);
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(roster->leaving, 1U << leaver);
+    assert_int_equal(roster->voters, 7);
+    tn__world_resume(story.world, frozen, true);
+    story_await_voters(&story, 2);
+    story_end(&story);
 }
 
 static void G3_a_learner_keeps_up_during_its_restart_wait(void **state)
@@ -182,38 +176,33 @@ static void G3_a_learner_keeps_up_during_its_restart_wait(void **state)
 }
 
 /* The leader of the group does not lead the cluster log. */
-static void Z1_at_each_level_no_step_of_a_group_counts_on_a_frozen_member(void **state)
+static void Z1_no_step_of_a_group_counts_on_a_frozen_member(void **state)
 {
     (void)state;
-    for (uint32_t level = TN_FEATURE_HOLDINGS; level <= TN_FEATURE_LEVEL; level++) {
-        story_begin_unjudged(&story, 4, 0);
-        for (uint32_t i = 0; i < 4; i++) {
-            story.world->processes[i].level = story.world->processes[i].level_known = level;
-        }
-        story.world->options.moves_groups = true;
-        memcpy(story.world->options.founders[0], "b,c,d", sizeof("b,c,d"));
-        story_start(&story, 4);
-        story_pass(&story, 10 * TN_SECOND);
-        const struct tn__roster *roster = story_roster(&story);
-        tn_node_id id = tn__world_log_status(story.world, 1, 0).leader;
-        uint32_t leaver = (uint32_t)tn__roster_find(roster, id);
-        uint32_t leader = leaver % 3 + 1;
-        uint32_t frozen = leader % 3 + 1;
-        tn__world_hand_over(story.world, leaver, 0, roster->ids[leader]);
-        story_pass(&story, TN_SECOND);
-        assert_int_not_equal(tn__world_leads(story.world, leader, 0), 0);
-        assert_int_equal(tn__world_log_status(story.world, 0, STORY_CLUSTER_GROUP).leader, id);
-        struct tn__members_order order = {.kind = TN_ORDER_CHANGE_GROUP,
-                                          .removed = roster->names[leaver]};
-        tn__world_pause(story.world, frozen);
-        assert_int_equal(tn__world_obey(story.world, leader, &order), TN_ERROR_BUSY);
-        story_pass(&story, 5 * TN_SECOND);
-        assert_int_equal(tn__world_log_status(story.world, leader, 0).voters, 14);
-        tn__world_resume(story.world, frozen, true);
-        story_pass(&story, (TN_DELAY_MEMORY_LEASES + 5) * TN_SECOND); /* it has been slow */
-        assert_int_equal(tn__world_log_status(story.world, leader, 0).voters, 14 & ~(1U << leaver));
-        story_end(&story);
-    }
+    story_begin_unjudged(&story, 4, 0);
+    story.world->options.moves_groups = true;
+    memcpy(story.world->options.founders[0], "b,c,d", sizeof("b,c,d"));
+    story_start(&story, 4);
+    story_pass(&story, 10 * TN_SECOND);
+    const struct tn__roster *roster = story_roster(&story);
+    tn_node_id id = tn__world_log_status(story.world, 1, 0).leader;
+    uint32_t leaver = (uint32_t)tn__roster_find(roster, id);
+    uint32_t leader = leaver % 3 + 1;
+    uint32_t frozen = leader % 3 + 1;
+    tn__world_hand_over(story.world, leaver, 0, roster->ids[leader]);
+    story_pass(&story, TN_SECOND);
+    assert_int_not_equal(tn__world_leads(story.world, leader, 0), 0);
+    assert_int_equal(tn__world_log_status(story.world, 0, STORY_CLUSTER_GROUP).leader, id);
+    struct tn__members_order order = {.kind = TN_ORDER_CHANGE_GROUP,
+                                      .removed = roster->names[leaver]};
+    tn__world_pause(story.world, frozen);
+    assert_int_equal(tn__world_obey(story.world, leader, &order), TN_ERROR_BUSY);
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(tn__world_log_status(story.world, leader, 0).voters, 14);
+    tn__world_resume(story.world, frozen, true);
+    story_pass(&story, (TN_DELAY_MEMORY_LEASES + 5) * TN_SECOND); /* it has been slow */
+    assert_int_equal(tn__world_log_status(story.world, leader, 0).voters, 14 & ~(1U << leaver));
+    story_end(&story);
 }
 
 int main(void)
@@ -226,9 +215,9 @@ int main(void)
         cmocka_unit_test_setup(a_cancelled_change_is_not_reported, begin),
         cmocka_unit_test_setup(Z4_a_change_goes_on_if_only_a_dead_leader_knew_that_it_is_committed,
                                begin),
-        cmocka_unit_test(Z1_at_each_level_no_step_counts_on_a_member_that_has_frozen),
+        cmocka_unit_test(Z1_no_step_counts_on_a_member_that_has_frozen),
         cmocka_unit_test(G3_a_learner_keeps_up_during_its_restart_wait),
-        cmocka_unit_test(Z1_at_each_level_no_step_of_a_group_counts_on_a_frozen_member),
+        cmocka_unit_test(Z1_no_step_of_a_group_counts_on_a_frozen_member),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

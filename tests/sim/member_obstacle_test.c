@@ -25,6 +25,7 @@
 static struct story story;
 static uint32_t deaf;                   /* these members get no frame of group 0 */
 static uint32_t deaf_in_cluster;        /* these members get no frame of the cluster log */
+static uint32_t uninformed;             /* these get no note, and so no report */
 static uint32_t starved;                /* these get only heartbeats of the cluster log */
 static uint32_t cut_off;                /* these get no probe, and no value of any log */
 static uint32_t cut_in_group;           /* these get no probe, and no value of group 0 */
@@ -46,6 +47,7 @@ static void frame_sent(void *context, struct tn__world_frame *frame)
     }
     uint32_t missed = is_of_group ? deaf | (first.kind != TN_LOG_HEARTBEAT ? starved : 0) : 0;
     missed |= is_of_log && first.group != 0 ? deaf_in_cluster : 0;
+    missed |= !frame->of_lease && !is_of_log ? uninformed : 0;
     missed |= frame->bytes_count == TN_PROBE_BYTES ? cut_off | cut_in_group : 0;
     missed |= is_of_group && first.entries_count != 0 ? cut_in_group : 0;
     missed |= is_of_log && first.entries_count != 0 ? cut_off : 0;
@@ -58,24 +60,16 @@ static void frame_sent(void *context, struct tn__world_frame *frame)
 }
 
 /* Start `count` members. `founders` names the first members of group 0; "" means all. */
-static void begin_at_level(uint32_t level, uint32_t count, const char *founders)
+static void begin(uint32_t count, const char *founders)
 {
-    deaf = deaf_in_cluster = starved = cut_off = cut_in_group = lossy = 0;
+    deaf = deaf_in_cluster = uninformed = starved = cut_off = cut_in_group = lossy = 0;
     story_begin_unjudged(&story, count, 0);
-    for (uint32_t i = 0; i < STORY_PLACES; i++) {
-        story.world->processes[i].level = story.world->processes[i].level_known = level;
-    }
     story.world->options.moves_groups = founders[0] != '\0';
     memcpy(story.world->options.founders[0], founders, strlen(founders) + 1);
     story.world->hooks = (struct tn__world_hooks){.sent = frame_sent};
     story_start(&story, count);
     story_await_voters(&story, count);
     story_pass(&story, 5 * TN_SECOND);
-}
-
-static void begin(uint32_t count, const char *founders)
-{
-    begin_at_level(TN_FEATURE_LEVEL, count, founders);
 }
 
 /* The missing voter that this process names when it reports group 0 as lost. 0: it names none. -1:
@@ -136,12 +130,12 @@ static void order_change(const char *added, const char *removed)
 }
 
 /* The newcomer's log has only the first configuration. Its voters have left, or the one that it
- * has heard from fails while no member reports newer voters. */
+ * has heard from fails before a report of newer voters arrives. */
 static void Z4_the_founders_in_the_log_of_a_newcomer_do_not_make_it_lost(void **state)
 {
     (void)state;
     for (uint32_t have_left = 0; have_left < 2; have_left++) {
-        begin_at_level(have_left ? TN_FEATURE_LEVEL : TN_FEATURE_GROUP_REPORTS - 1, 2, "");
+        begin(2, "");
         for (uint32_t i = 0; i < 100; i++) {
             story_write_at(&story, 0);
         }
@@ -153,6 +147,7 @@ static void Z4_the_founders_in_the_log_of_a_newcomer_do_not_make_it_lost(void **
             story_await_voters(&story, 1);
         }
         deaf = ~7U;
+        uninformed = have_left ? 0 : ~7U;
         uint32_t d = story_join(&story, "d");
         story_pass(&story, 5 * TN_SECOND);
         deaf = 0;
@@ -302,9 +297,6 @@ static void Z4_a_ping_that_was_lost_long_ago_is_no_backlog(void **state)
 static void begin_with_unopened_group(uint32_t founders)
 {
     story_begin_unjudged(&story, founders, 0);
-    for (uint32_t i = 0; i < STORY_PLACES; i++) {
-        story.world->processes[i].level = story.world->processes[i].level_known = TN_FEATURE_LEVEL;
-    }
     story.world->processes[0].late_groups = 1;
     story_start(&story, founders);
     story_pass(&story, 10 * TN_SECOND);
@@ -444,12 +436,12 @@ static void settle_group(uint32_t process, bool deletes)
 }
 
 /* The group is deleted, and founded anew. d loses its WAL, and with it the group's new key. The old
- * key is closed at all others, so a plan that counted it would name them as the obstacle. At this
- * level, as after some recoveries, the cluster log does not say that the old key is dissolved. */
+ * key is closed at all others, so a plan that counted it would name them as the obstacle. As
+ * after some recoveries, the cluster log does not say that the old key is dissolved. */
 static void Z4_no_plan_counts_a_group_under_an_outdated_key(void **state)
 {
     (void)state;
-    begin_at_level(TN_FEATURE_GROUP_REPORTS - 1, 3, "");
+    begin(3, "");
     for (uint32_t i = 0; i < 3; i++) {
         assert_true(tn__world_close_group(story.world, i, 0));
         settle_group(i, true);
@@ -474,14 +466,6 @@ static void Z4_no_plan_counts_a_group_under_an_outdated_key(void **state)
     story_end(&story);
 }
 
-static tn_time hang_third_node_file(void *context, uint32_t process, enum tn__world_job job,
-                                    tn_time due, struct tn__sim_disk_plan *faults)
-{
-    (void)context;
-    (void)faults;
-    return process == 2 && job == TN_JOB_RECORD ? TN_TIME_NEVER : due;
-}
-
 static tn_member_set faulty_at(uint32_t process)
 {
     const struct tn__replica *replica = story.world->processes[process].replica;
@@ -489,54 +473,6 @@ static tn_member_set faulty_at(uint32_t process)
     tn__replica_see(replica, &seen);
     tn__replica_free_seen(replica, &seen);
     return seen.common.faulty;
-}
-
-/* c stays at its level, so it drops the frames of the others, and sends no group report. */
-static void rise_without_third(uint32_t level)
-{
-    story_begin_unjudged(&story, 3, 0);
-    struct tn__world_process *processes = story.world->processes;
-    for (uint32_t i = 0; i < 3; i++) {
-        processes[i].level = level;
-        processes[i].level_known = i == 0 ? level : TN_FEATURE_LEVEL;
-    }
-    story_start(&story, 3);
-    story_pass(&story, 5 * TN_SECOND);
-    story.world->hooks.when = hang_third_node_file;
-    processes[0].level_known = TN_FEATURE_LEVEL;
-    restart(0);
-    story_pass(&story, 5 * TN_SECOND);
-    assert_int_equal(tn__replica_level(processes[0].replica), TN_FEATURE_LEVEL);
-}
-
-static void Z4_a_member_that_fails_to_store_the_feature_level_is_not_sound(void **state)
-{
-    (void)state;
-    for (uint32_t level = TN_FEATURE_LEVEL_FIRST; level < TN_FEATURE_LEVEL; level++) {
-        rise_without_third(level);
-        assert_int_equal(faulty_at(0), 4);
-        story.world->hooks.when = NULL;
-        tn__world_do(story.world, 2, TN_JOB_LEVEL, &(struct tn__sim_disk_plan){0});
-        story_pass(&story, TN_SECOND);
-        assert_int_equal(faulty_at(0), 0);
-        assert_int_equal(tn__replica_troubles(story.world->processes[0].replica, 2), 0);
-        story_end(&story);
-    }
-}
-
-/* c gets no promise, so it repeats its PREPARE. The others must not wait for that candidate. */
-static void U5_a_member_that_fails_to_store_the_feature_level_blocks_no_election(void **state)
-{
-    (void)state;
-    for (uint32_t level = TN_FEATURE_LEVEL_FIRST; level < TN_FEATURE_LEVEL; level++) {
-        rise_without_third(level);
-        for (uint32_t i = 0; i < 10; i++) {
-            assert_int_equal(tn__world_remove(story.world, 2, "c"), TN_ERROR_BUSY);
-            story_pass(&story, TN_SECOND / 2);
-        }
-        story_leave(&story, "c");
-        story_end(&story);
-    }
 }
 
 static enum tn__obstacle_kind obstacle_at(uint32_t process)
@@ -1274,8 +1210,6 @@ int main(void)
         cmocka_unit_test(Z4_a_member_that_lags_counts_the_newest_voters_that_are_reported),
         cmocka_unit_test(Z4_no_plan_counts_a_group_under_an_outdated_key),
         cmocka_unit_test(C1_a_group_that_is_founded_anew_has_no_commit_index_of_the_former_one),
-        cmocka_unit_test(Z4_a_member_that_fails_to_store_the_feature_level_is_not_sound),
-        cmocka_unit_test(U5_a_member_that_fails_to_store_the_feature_level_blocks_no_election),
         cmocka_unit_test(Z5_a_group_is_not_settled_by_a_voter_that_has_not_reported),
         cmocka_unit_test(Z5_a_disk_that_hangs_in_a_deletion_is_not_counted_on),
         cmocka_unit_test(G8_an_isolated_member_that_lacks_the_newest_placement_leads_no_group),

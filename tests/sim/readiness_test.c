@@ -62,9 +62,6 @@ static void make(uint32_t count)
 {
     is_slow = false;
     story_begin_unjudged(&story, count, 0);
-    for (uint32_t i = 0; i < STORY_PLACES; i++) {
-        story.world->processes[i].level = story.world->processes[i].level_known = TN_FEATURE_LEVEL;
-    }
     story.world->hooks.when = plan_job;
     story.world->options.apply_run = 1;
 }
@@ -235,24 +232,6 @@ static void the_founding_of_a_group_is_no_replay(void **state)
         story_pass(&story, STORY_STEP_NS);
     }
     assert_true(is_ready(B));
-    story_end(&story);
-}
-
-static void Z5_an_older_program_gets_a_condition_that_it_knows(void **state)
-{
-    (void)state;
-    make(3);
-    for (uint32_t i = 0; i < STORY_PLACES; i++) {
-        story.world->processes[i].level = 6;
-    }
-    story.world->processes[C].level_known = 6;
-    start(3);
-    write_values();
-    stop_b();
-    start_b();
-    story_pass(&story, 4 * TN_SECOND);
-    assert_int_equal(tn__replica_troubles(replica_of(A), B), TN_TROUBLE_REPLAYING);
-    assert_int_equal(tn__replica_troubles(replica_of(C), B) & 0xffff, TN_TROUBLE_BEHIND);
     story_end(&story);
 }
 
@@ -442,7 +421,6 @@ int main(void)
         cmocka_unit_test(Z5_a_group_that_is_opened_again_is_replayed),
         cmocka_unit_test(a_program_gets_a_minute_to_open_its_groups),
         cmocka_unit_test(the_founding_of_a_group_is_no_replay),
-        cmocka_unit_test(Z5_an_older_program_gets_a_condition_that_it_knows),
         cmocka_unit_test(Z5_a_member_that_has_begun_to_stop_does_not_count),
         cmocka_unit_test(a_member_that_loads_or_replays_knows_whether_the_others_serve),
         cmocka_unit_test(G3_a_new_member_is_ready_only_when_it_votes_in_each_log),

@@ -147,7 +147,7 @@ static bool is_isolated(uint32_t process)
 }
 
 /* Process 0 leads, and has the best priority. */
-static void begin_with_checkpoints(const struct shape *shape, uint32_t level, uint64_t bytes)
+static void begin_with_checkpoints(const struct shape *shape, uint64_t bytes)
 {
     struct tn__world_options options = {.seed = 7,
                                         .nodes_count = shape->count,
@@ -159,7 +159,6 @@ static void begin_with_checkpoints(const struct shape *shape, uint32_t level, ui
                                         .keep_slots = 1,
                                         .log.retain_slots = bytes != 0 ? 16 : 0,
                                         .changes = 1,
-                                        .level = level,
                                         .has_witnesses = 1,
                                         .witnesses_count = shape->witnesses,
                                         .moves_groups = shape->founders[0] != '\0',
@@ -185,9 +184,9 @@ static void begin_with_checkpoints(const struct shape *shape, uint32_t level, ui
     assert_int_equal(judged_leader(), 0);
 }
 
-static void begin(const struct shape *shape, uint32_t level)
+static void begin(const struct shape *shape)
 {
-    begin_with_checkpoints(shape, level, 0);
+    begin_with_checkpoints(shape, 0);
 }
 
 static void heal(uint32_t process)
@@ -198,10 +197,10 @@ static void heal(uint32_t process)
     }
 }
 
-static void try_sick_leader(const struct shape *shape, enum sickness sickness, uint32_t level)
+static void try_sick_leader(const struct shape *shape, enum sickness sickness)
 {
     bool is_leased = shape->mode == TN_LOG_MODE_LEASED;
-    begin(shape, level);
+    begin(shape);
     faults.is[0] = sickness;
     (void)write_for(1, (is_leased ? 3 : 4) * LEASE);
     assert_int_not_equal(judged_leader(), 0);
@@ -224,24 +223,15 @@ static void S4_a_sick_leader_gives_way_until_it_keeps_up(void **state)
     (void)state;
     for (uint32_t i = 0; i < SHAPES; i++) {
         for (enum sickness sickness = DISK_HANGS; sickness < SICKNESSES; sickness++) {
-            try_sick_leader(&shapes[i], sickness, TN_FEATURE_LEVEL);
+            try_sick_leader(&shapes[i], sickness);
         }
-    }
-}
-
-static void S4_a_hanging_disk_is_found_without_queries(void **state)
-{
-    (void)state;
-    for (uint32_t i = 0; i < SHAPES; i++) {
-        try_sick_leader(&shapes[i], DISK_HANGS, TN_FEATURE_GIVING_WAY - 1);
-        assert_int_equal(faults.probes, 0);
     }
 }
 
 static void S4_the_bad_links_of_the_only_writer_depose_no_leader(void **state)
 {
     for (uint32_t i = 0; i < 2 * SHAPES; i++) {
-        begin(&shapes[i / 2], TN_FEATURE_LEVEL);
+        begin(&shapes[i / 2]);
         uint64_t elections = count_elections();
         faults.is[1] = i % 2 == 0 ? GETS_NO_LONG : SENDS_NO_LONG;
         (void)write_for(1, 6 * LEASE);
@@ -254,7 +244,7 @@ static void S4_the_bad_links_of_the_only_writer_depose_no_leader(void **state)
 
 static void S4_an_isolated_member_does_not_campaign_in_a_free_group(void **state)
 {
-    begin(&(struct shape){5, 0, TN_LOG_MODE_FREE, ""}, TN_FEATURE_LEVEL);
+    begin(&(struct shape){5, 0, TN_LOG_MODE_FREE, ""});
     faults.is[1] = SENDS_NO_LONG;
     (void)write_for(1, 4 * LEASE);
     assert_true(is_isolated(1));
@@ -270,7 +260,7 @@ static void S4_an_isolated_member_does_not_campaign_in_a_free_group(void **state
 /* Otherwise they forward to it for an election timeout, and the lost forwards fill their queues. */
 static void S4_the_followers_in_a_free_group_learn_that_the_leader_gave_way(void **state)
 {
-    begin(&shapes[3], TN_FEATURE_LEVEL);
+    begin(&shapes[3]);
     faults.is[0] = GETS_NO_LONG;
     for (uint32_t i = 0; tn__world_here(world, 0, 0)->way.cause == 0; i++) {
         assert_true(i < 3 * LEASE / STEP_NS);
@@ -284,7 +274,7 @@ static void S4_the_followers_in_a_free_group_learn_that_the_leader_gave_way(void
 static void S4_slow_links_depose_each_member_at_most_once(void **state)
 {
     for (uint32_t writer = 0; writer < 2; writer++) {
-        begin(&shapes[0], TN_FEATURE_LEVEL);
+        begin(&shapes[0]);
         uint64_t elections = count_elections();
         faults.byte_ns = 4 * LEASE / 200000;
         faults.slow_from = UINT32_MAX;
@@ -304,7 +294,7 @@ static void S4_slow_links_depose_each_member_at_most_once(void **state)
  * value, or a stream of short ones that is too much for these links. Member 0 is preferred. */
 static void try_slow_leader(const struct shape *shape, bool is_inbound, bool is_stream)
 {
-    begin(shape, TN_FEATURE_LEVEL);
+    begin(shape);
     faults.byte_ns = 8 * LEASE / 400000;
     *(is_inbound ? &faults.slow_to : &faults.slow_from) = 1;
     tn_time bound = 5 * LEASE;
@@ -337,7 +327,7 @@ static void S4_a_leader_with_slow_links_gives_way_while_it_is_suspect(void **sta
 
 static void S4_the_slow_links_of_the_only_writer_depose_no_leader(void **state)
 {
-    begin(&shapes[0], TN_FEATURE_LEVEL);
+    begin(&shapes[0]);
     uint64_t elections = count_elections();
     faults.byte_ns = 8 * LEASE / 400000;
     faults.slow_from = 2;
@@ -351,7 +341,7 @@ static void S4_the_slow_links_of_the_only_writer_depose_no_leader(void **state)
 /* The disk of the preferred member hangs for three lease times, and then works for eight. */
 static void H3_a_preferred_member_that_flaps_does_not_lead_again(void **state)
 {
-    begin(&shapes[0], TN_FEATURE_LEVEL);
+    begin(&shapes[0]);
     uint64_t elections = count_elections();
     for (uint32_t i = 0; i < 4; i++) {
         faults.is[0] = DISK_HANGS;
@@ -366,7 +356,7 @@ static void H3_a_preferred_member_that_flaps_does_not_lead_again(void **state)
 /* The last forward waits for several lease times in the leader's queue. */
 static void S4_overload_deposes_no_leader(void **state)
 {
-    begin(&shapes[0], TN_FEATURE_LEVEL);
+    begin(&shapes[0]);
     uint64_t elections = count_elections();
     faults.write_ns = LEASE / 3;
     for (uint32_t i = 0; i < 100; i++) {
@@ -383,7 +373,7 @@ static void S4_overload_deposes_no_leader(void **state)
 
 static void S4_a_sound_cluster_sends_no_probe(void **state)
 {
-    begin(&shapes[1], TN_FEATURE_LEVEL);
+    begin(&shapes[1]);
     faults.probes = 0;
     assert_true(write_for(1, 5 * LEASE));
     assert_int_equal(faults.probes, 0);
@@ -403,7 +393,7 @@ static void skip_link_tests(void)
  * the short values after it. With `is_deleted` they need the leader's checkpoint. */
 static void leave_followers_behind(const struct shape *shape, bool is_deleted)
 {
-    begin_with_checkpoints(shape, TN_FEATURE_LEVEL, is_deleted ? 1 : 0);
+    begin_with_checkpoints(shape, is_deleted ? 1 : 0);
     uint64_t name = put(0, 2 * SHORT_BYTES);
     while (tn__log_judge_operation(judge, name)->slot == 0) {
         assert_true(tn__world_step(world, world->now + LEASE));
@@ -498,7 +488,7 @@ static uint32_t conditions_at(uint32_t process, uint32_t member)
 static void S4_the_bad_links_of_a_resting_witness_are_found(void **state)
 {
     for (enum sickness sickness = GETS_NO_LONG; sickness < SICKNESSES; sickness++) {
-        begin(&shapes[1], TN_FEATURE_LEVEL);
+        begin(&shapes[1]);
         uint64_t elections = count_elections();
         faults.is[2] = sickness;
         rest_for(24 * LEASE);
@@ -519,7 +509,7 @@ static void Z5_the_member_that_bridges_a_bad_link_may_not_stop(void **state)
 {
     for (uint32_t i = 0; i < 4; i++) {
         uint32_t from = i % 2;
-        begin(&shapes[i / 2], TN_FEATURE_LEVEL);
+        begin(&shapes[i / 2]);
         faults.is_bad[from][1 - from] = true;
         rest_for(24 * LEASE);
         for (uint32_t at = 0; at < 3; at++) {
@@ -541,8 +531,7 @@ static void Z5_the_member_that_bridges_a_bad_link_may_not_stop(void **state)
 static void S4_a_member_that_is_isolated_in_the_cluster_log_holds_up_no_change(void **state)
 {
     for (uint32_t i = 0; i < 4; i++) {
-        begin(&(struct shape){3, 0, i < 2 ? TN_LOG_MODE_LEASED : TN_LOG_MODE_FREE, "a,b,c"},
-              TN_FEATURE_LEVEL);
+        begin(&(struct shape){3, 0, i < 2 ? TN_LOG_MODE_LEASED : TN_LOG_MODE_FREE, "a,b,c"});
         faults.is[0] = i % 2 == 0 ? GETS_NO_LONG : SENDS_NO_LONG;
         faults.short_bytes = 200; /* a roster is longer */
         struct tn__members_order order = {.kind = TN_ORDER_CHANGE_GROUP, .removed = "a"};
@@ -565,8 +554,7 @@ static tn_time when_executor_waits(void *context, uint32_t process, enum tn__wor
 static void S4_a_disk_that_hangs_in_the_cluster_log_holds_up_no_change(void **state)
 {
     for (uint32_t i = 0; i < 2; i++) {
-        begin(&(struct shape){3, 0, i == 0 ? TN_LOG_MODE_LEASED : TN_LOG_MODE_FREE, "a,b,c"},
-              TN_FEATURE_LEVEL);
+        begin(&(struct shape){3, 0, i == 0 ? TN_LOG_MODE_LEASED : TN_LOG_MODE_FREE, "a,b,c"});
         rest_for(3 * LEASE);
         world->hooks.when = when_executor_waits;
         faults.is[0] = DISK_HANGS;
@@ -592,7 +580,7 @@ static bool leads_cluster_log(uint32_t process)
 /* The second removal waits for the leases from before the first. */
 static void S4_a_full_disk_leaves_the_lead_of_the_cluster_log_during_a_change(void **state)
 {
-    begin(&(struct shape){5, 0, TN_LOG_MODE_LEASED, ""}, TN_FEATURE_LEVEL);
+    begin(&(struct shape){5, 0, TN_LOG_MODE_LEASED, ""});
     assert_int_equal(tn__world_remove(world, 1, "e"), TN_ERROR_BUSY);
     for (uint32_t i = 0; i < 100 && tn__world_roster(world, 1)->voters != 15; i++) {
         rest_for(STEP_NS);
@@ -612,7 +600,7 @@ static void S4_a_full_disk_leaves_the_lead_of_the_cluster_log_during_a_change(vo
 /* Two of four voters get no long frames, so no member has a majority. Only the leader waits. */
 static void S4_bad_links_that_take_the_quorum_are_found(void **state)
 {
-    begin(&(struct shape){4, 0, TN_LOG_MODE_LEASED, ""}, TN_FEATURE_LEVEL);
+    begin(&(struct shape){4, 0, TN_LOG_MODE_LEASED, ""});
     rest_for(3 * LEASE);
     faults.is[2] = faults.is[3] = GETS_NO_LONG;
     (void)put(0, SHORT_BYTES);
@@ -631,18 +619,14 @@ static void S4_bad_links_that_take_the_quorum_are_found(void **state)
     judged_end(state);
 }
 
-/* One test sends one probe in each direction of each link. */
 /* Members that have started together share their tests, of one probe each way on each link. */
 static void S4_the_links_are_tested_rarely(void **state)
 {
-    const uint32_t cases[][3] = {{1, TN_FEATURE_LEVEL, 2 * 6},
-                                 {1, TN_FEATURE_GIVING_WAY - 1, 0},
-                                 {0, TN_FEATURE_LEVEL, 2 * 6}};
-    for (uint32_t i = 0; i < 3; i++) {
-        begin(&shapes[cases[i][0]], cases[i][1]);
+    for (uint32_t i = 0; i < 2; i++) {
+        begin(&shapes[i]);
         faults.probes = 0;
         rest_for(40 * LEASE);
-        assert_int_equal(faults.probes, cases[i][2]);
+        assert_int_equal(faults.probes, 2 * 6);
         judged_end(state);
     }
 }
@@ -650,25 +634,22 @@ static void S4_the_links_are_tested_rarely(void **state)
 /* The member misses more slots than it can fetch without its disk, so its Phase 1 never ends. */
 static void S4_a_candidate_whose_disk_hangs_gives_way(void **state)
 {
-    for (uint32_t level = TN_FEATURE_GIVING_WAY - 1; level <= TN_FEATURE_GIVING_WAY; level++) {
-        begin_with_checkpoints(&shapes[3], level, 1U << 20);
-        faults.is[1] = DISK_HANGS;
-        assert_true(write_for(0, 10 * LEASE));
-        tn__world_pause(world, 0);
-        judged_run(3 * LEASE);
-        (void)write_for(1, LEASE);
-        tn__world_resume(world, 0, false);
-        assert_true(tn__log_is_proposer(world->processes[1].groups[0].log));
-        assert_true(write_for(2, 5 * LEASE));
-        judged_end(state);
-    }
+    begin_with_checkpoints(&shapes[3], 1U << 20);
+    faults.is[1] = DISK_HANGS;
+    assert_true(write_for(0, 10 * LEASE));
+    tn__world_pause(world, 0);
+    judged_run(3 * LEASE);
+    (void)write_for(1, LEASE);
+    tn__world_resume(world, 0, false);
+    assert_true(tn__log_is_proposer(world->processes[1].groups[0].log));
+    assert_true(write_for(2, 5 * LEASE));
+    judged_end(state);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(S4_a_sick_leader_gives_way_until_it_keeps_up),
-        cmocka_unit_test(S4_a_hanging_disk_is_found_without_queries),
         cmocka_unit_test(S4_the_bad_links_of_the_only_writer_depose_no_leader),
         cmocka_unit_test(S4_an_isolated_member_does_not_campaign_in_a_free_group),
         cmocka_unit_test(E14_a_majority_that_cannot_catch_up_leads_without_the_sick_leader),

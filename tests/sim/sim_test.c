@@ -125,22 +125,6 @@ static void No_seed_of_recoveries_breaks_an_invariant_and_each_kind_happens(void
     }
 }
 
-static void Seeds_are_upgraded_from_each_feature_level(void **state)
-{
-    (void)state;
-    const enum tn__workload workloads[] = {TN_WORKLOAD_NODE, TN_WORKLOAD_RECOVERY};
-    for (size_t i = 0; i < 2; i++) {
-        uint32_t levels = 0;
-        for (uint64_t seed = 1; seed <= 500; seed++) {
-            struct tn__swarm swarm;
-            tn__swarm_draw(&(struct tn__swarm_request){.seed = seed, .workload = workloads[i]},
-                           &swarm);
-            levels |= swarm.faults.upgrades << swarm.world.level;
-        }
-        assert_int_equal(levels, (1U << TN_FEATURE_LEVEL) - 2);
-    }
-}
-
 static void No_seed_of_witnesses_and_moving_groups_breaks_an_invariant(void **state)
 {
     (void)state;
@@ -178,39 +162,6 @@ static void Lease_times_change_under_faults(void **state)
     }
     print_message("# members took another time %llu times\n", (unsigned long long)retimed);
     assert_true(retimed > 0);
-}
-
-/* The next seed after this one in which members are upgraded. */
-static uint64_t next_upgrade(uint64_t seed)
-{
-    struct tn__swarm swarm;
-    do {
-        tn__swarm_draw(&(struct tn__swarm_request){.seed = ++seed, .workload = TN_WORKLOAD_NODE},
-                       &swarm);
-    } while (swarm.faults.upgrades == 0);
-    return seed;
-}
-
-static void Members_are_upgraded_and_go_back_under_faults(void **state)
-{
-    (void)state;
-    struct tn__simulation_result result;
-    uint64_t returns = 0;
-    uint64_t risen = 0;
-    uint64_t seed = SEED_FIRST;
-    for (uint32_t i = 0; i < 8; i++) {
-        seed = next_upgrade(seed);
-        run(TN_WORKLOAD_NODE, seed, 12000, &result);
-        returns += result.counts.changes[TN_CHANGE_DOWNGRADED];
-        risen += result.counts_under_faults.changes[TN_CHANGE_LEVEL_STORED] > 0;
-    }
-    print_message("# %llu members went back; %llu seeds rose under faults\n",
-                  (unsigned long long)returns, (unsigned long long)risen);
-    assert_true(returns > 0 && risen > 0);
-    struct tn__simulation_request request = {.swarm = {.seed = seed, .workload = TN_WORKLOAD_NODE},
-                                             .unsafe = TN_UNSAFE_NO_LEVEL};
-    tn__simulation_run(&request, &result);
-    assert_string_equal(result.violations.list[0].rule, "inv.U1");
 }
 
 /* Run the seeds of clusters that change and begin with so many nodes, until this has happened. */
@@ -272,10 +223,8 @@ int main(void)
         cmocka_unit_test(No_seed_of_whole_nodes_breaks_an_invariant_and_every_fault_happens),
         cmocka_unit_test(No_seed_of_key_value_stores_breaks_an_invariant),
         cmocka_unit_test(No_seed_of_recoveries_breaks_an_invariant_and_each_kind_happens),
-        cmocka_unit_test(Seeds_are_upgraded_from_each_feature_level),
         cmocka_unit_test(No_seed_of_witnesses_and_moving_groups_breaks_an_invariant),
         cmocka_unit_test(Lease_times_change_under_faults),
-        cmocka_unit_test(Members_are_upgraded_and_go_back_under_faults),
         cmocka_unit_test(G6_the_only_member_moves_and_an_old_list_holds_a_newcomer_back),
         cmocka_unit_test(The_same_seed_is_the_same_run),
         cmocka_unit_test(Faults_left_off_do_not_happen),

@@ -26,6 +26,7 @@ static struct {
     uint32_t copies[TN_LOG_MESSAGE_KINDS_END]; /* frames with the long value, by kind */
     uint32_t probes_queued[NODES];             /* the most in one connection, by sender */
     uint32_t heartbeats_queued;
+    uint64_t piece_bytes; /* of checkpoints */
     uint32_t outcomes;
     uint32_t successes;
 } seen;
@@ -50,6 +51,9 @@ static void see(void *context, const struct tn__sight *sight)
     (void)context;
     if (sight->kind == TN_SIGHT_FRAME) {
         note_queue(sight->frame);
+        if (sight->frame->kind == TN_LOG_CHECKPOINT_PIECE && !sight->frame->of_lease) {
+            seen.piece_bytes += sight->frame->bytes_count;
+        }
         if (sight->frame->bytes_count >= VALUE_BYTES) {
             seen.copies[sight->frame->kind]++;
         }
@@ -74,7 +78,21 @@ static uint32_t find_leader(void)
     return 0;
 }
 
-/* Three members with one group, and quick links so far. */
+/* The links are quick so far. */
+static void start_world(const struct tn__world_options *shape)
+{
+    const struct tn__faults_options options = {
+        .seed = 1, .delay_ns = TN_MILLISECOND, .sync_ns = TN_MILLISECOND, .episode_ns = TN_SECOND};
+    world = tn__world_new(shape, NULL, 0);
+    faults = tn__faults_new(world, &options);
+    run_for(TN_SECOND);
+    tn__faults_heal(faults);
+    run_for(4 * TN_SECOND);
+    memset(&seen, 0, sizeof(seen));
+    tn__world_observe(world, see, NULL);
+}
+
+/* Three members with one group. */
 static void begin_world(enum tn_log_mode mode, tn_time lease_ns, tn_time heartbeat_ns,
                         uint64_t checkpoint_bytes)
 {
@@ -82,22 +100,13 @@ static void begin_world(enum tn_log_mode mode, tn_time lease_ns, tn_time heartbe
         .seed = 1,
         .nodes_count = NODES,
         .groups_count = 1,
-        .level = TN_FEATURE_LEVEL,
         .segment_bytes = 4U << 20,
         .checkpoint_bytes = checkpoint_bytes,
         .keep_slots = 1,
         .modes = {mode},
         .log = {.heartbeat_ns = heartbeat_ns, .window_slots = 8},
         .lease = {.tables_count = 1, .tables = {{.proposer_ns = lease_ns, .names_max = 16}}}};
-    const struct tn__faults_options options = {
-        .seed = 1, .delay_ns = TN_MILLISECOND, .sync_ns = TN_MILLISECOND, .episode_ns = TN_SECOND};
-    world = tn__world_new(&shape, NULL, 0);
-    faults = tn__faults_new(world, &options);
-    run_for(TN_SECOND);
-    tn__faults_heal(faults);
-    run_for(4 * TN_SECOND);
-    memset(&seen, 0, sizeof(seen));
-    tn__world_observe(world, see, NULL);
+    start_world(&shape);
 }
 
 /* Returns the leader. */
@@ -226,53 +235,6 @@ static void probes_do_not_pile_up_behind_a_long_value(void **state)
     put(leader, VALUE_BYTES);
     run_for(12 * TN_SECOND);
     assert_int_equal(seen.probes_queued[leader], 2);
-}
-
-/* `requester` asks `process` for a speed test to all others, as release 0.5.0 does. */
-static void request_speed_test(uint32_t requester, uint32_t process, uint64_t id, uint32_t bytes)
-{
-    struct tn__replica *replica = world->processes[requester].replica;
-    uint8_t note[TN_RECEIPT_BYTES] = {0};
-    tn__put_u64(note, TN_RECEIPT_KIND);
-    tn__put_u64(note + 32, id);
-    tn__put_u64(note + 40, TN_SECOND);
-    tn__put_u32(note + 48, bytes);
-    tn__put_u32(note + 52, (1U << NODES) - 1);
-    tn__frames_send_note(&replica->frames, process, note, sizeof(note));
-    tn__replica_flush(replica);
-}
-
-/* The second id is lower, as after a restart of the requester. */
-static void a_speed_test_passes_only_on_quick_links(void **state)
-{
-    (void)state;
-    (void)begin(0);
-    const struct tn__receipt *receipt = &world->processes[0].replica->links.to[1].receipt;
-    for (uint64_t id = 2; id > 0; id--) {
-        world->conditions.link_rate = id == 2 ? 0 : RATE;
-        request_speed_test(0, 1, id, 2 * RATE);
-        run_for(4 * TN_SECOND);
-        tn__replica_send_receipts(world->processes[1].replica, 1U << 0);
-        run_for(TN_SECOND);
-        assert_int_equal(receipt->test_id, id);
-        assert_int_equal(receipt->passed, id == 2 ? 0x5 : 0);
-    }
-}
-
-/* Each of the leader's links needs four lease times for the whole test. */
-static void a_speed_test_does_not_fill_a_link_that_fails_it(void **state)
-{
-    (void)state;
-    uint32_t leader = begin(0);
-    uint64_t token = token_of(leader);
-    world->conditions.link_rate = 4 * RATE;
-    request_speed_test((leader + 1) % NODES, leader, 1, 16 * RATE);
-    run_for(10 * TN_MILLISECOND);
-    assert_int_not_equal(seen.probes_queued[leader], 0);
-    put(leader, TN_PROBE_BYTES);
-    run_for(3 * TN_SECOND / 2);
-    assert_int_equal(seen.successes, 1);
-    assert_int_equal(token_of(leader), token);
 }
 
 /* After two probes were lost, the others must hear the member again as soon as without a loss. Else
@@ -562,6 +524,37 @@ static void a_running_copy_leaves_a_sender_whose_link_is_slow(void **state)
     assert_int_equal(receiver->member, first == leader ? follower : leader);
 }
 
+/* A copy needs 32 s, and so do the values that are queued before it. The writes outrun the first
+ * copy. Each further one would stay in the sender's queue, and delay all that follows. */
+static void a_member_on_a_slow_link_catches_up_after_the_writes(void **state)
+{
+    (void)state;
+    const uint32_t state_bytes = 256U << 10;
+    const struct tn__world_options shape = {
+        .seed = 1,
+        .nodes_count = NODES,
+        .groups_count = 1,
+        .level = TN_FEATURE_LEVEL,
+        .segment_bytes = state_bytes / 2,
+        .checkpoint_bytes = state_bytes,
+        .keep_slots = 1,
+        .log = {.window_slots = 8, .peer_bytes = state_bytes, .fetch_bytes = state_bytes / 8},
+        .lease = {.tables_count = 1, .tables = {{.proposer_ns = 2 * TN_SECOND, .names_max = 16}}},
+        .space = {.state_bytes = {state_bytes}, .growth_bytes = state_bytes / 32}};
+    start_world(&shape);
+    uint32_t leader = find_leader();
+    uint32_t late = (leader + 1) % NODES;
+    world->conditions.of[late].downlink_rate = state_bytes / 32;
+    for (uint32_t i = 0; i < 400; i++) {
+        put(leader, state_bytes / 32);
+        run_for(50 * TN_MILLISECOND);
+    }
+    assert_int_equal(seen.successes, 400);
+    run_for(180 * TN_SECOND);
+    assert_int_equal(committed_at(late), committed_at(leader));
+    assert_in_range(seen.piece_bytes, state_bytes, 3 * state_bytes);
+}
+
 /* Both followers have accepted the value, and do not know that it is committed. */
 static void a_long_promise_is_sent_once(void **state)
 {
@@ -585,8 +578,6 @@ int main(void)
         cmocka_unit_test_teardown(a_long_value_that_is_lost_is_repeated_at_once, end),
         cmocka_unit_test_teardown(a_long_forward_is_not_lost_on_its_way, end),
         cmocka_unit_test_teardown(probes_do_not_pile_up_behind_a_long_value, end),
-        cmocka_unit_test_teardown(a_speed_test_passes_only_on_quick_links, end),
-        cmocka_unit_test_teardown(a_speed_test_does_not_fill_a_link_that_fails_it, end),
         cmocka_unit_test(probes_resume_with_the_first_query_after_a_cut),
         cmocka_unit_test_teardown(heartbeats_do_not_hold_up_the_renewals_of_the_lease, end),
         cmocka_unit_test_teardown(a_leader_whose_renewals_come_too_late_does_not_win_again, end),
@@ -599,6 +590,7 @@ int main(void)
         cmocka_unit_test_teardown(short_pauses_of_all_members_fail_no_proposal, end),
         cmocka_unit_test_teardown(catch_up_asks_no_member_twice_for_a_long_value, end),
         cmocka_unit_test_teardown(a_running_copy_leaves_a_sender_whose_link_is_slow, end),
+        cmocka_unit_test_teardown(a_member_on_a_slow_link_catches_up_after_the_writes, end),
         cmocka_unit_test_teardown(a_long_promise_is_sent_once, end),
     };
     return cmocka_run_group_tests_name("slow_links", tests, NULL, NULL);

@@ -7,7 +7,6 @@
 
 #include <cmocka.h>
 
-#include "common/node_base/feature_level.h"
 #include "common/base/numbers.h"
 #include "node/replica/members/planner.h"
 #include "node/replica/peers/replica_delays.h"
@@ -65,15 +64,14 @@ static void rest_for(tn_time span)
     }
 }
 
-static void begin(uint32_t level)
+static void begin(void)
 {
     struct tn__world_options options = {.seed = 7,
                                         .nodes_count = NODES,
                                         .groups_count = 2,
                                         .modes = {TN_LOG_MODE_LEASED, TN_LOG_MODE_FREE},
                                         .once_max = 30,
-                                        .changes = 1,
-                                        .level = level};
+                                        .changes = 1};
     options.log.window_slots = 8;
     options.lease.tables_count = 1;
     options.lease.tables[0].proposer_ns = LEASE;
@@ -99,7 +97,7 @@ static void expect_slow(tn_member_set slow, tn_time span)
 /* One value is written. The member's own test writes show the rest. */
 static void a_slow_disk_counts_again_when_it_has_been_well_for_a_while(void **state)
 {
-    begin(TN_FEATURE_LEVEL);
+    begin();
     faults.write_ns[2] = 8 * LEASE;
     judged_put(0, 1);
     rest_for(3 * LEASE / 2);
@@ -115,7 +113,7 @@ static void a_slow_disk_counts_again_when_it_has_been_well_for_a_while(void **st
 
 static void equally_slow_disks_all_count(void **state)
 {
-    begin(TN_FEATURE_LEVEL);
+    begin();
     uint32_t leader = judged_leader();
     faults.write_ns[0] = faults.write_ns[1] = faults.write_ns[2] = 3 * LEASE;
     judged_put(leader, 1);
@@ -129,7 +127,7 @@ static void equally_slow_disks_all_count(void **state)
 
 static void a_member_that_was_cut_off_has_flapped(void **state)
 {
-    begin(TN_FEATURE_LEVEL);
+    begin();
     faults.cut_off = 4;
     for (uint32_t i = 0; i < 2; i++) {
         (void)tn__world_end_connection(world, i, 2);
@@ -147,7 +145,7 @@ static void a_member_that_was_cut_off_has_flapped(void **state)
 
 static void a_link_whose_ping_has_no_answer_is_slow(void **state)
 {
-    begin(TN_FEATURE_LEVEL);
+    begin();
     faults.gets_no_bulk = 4;
     rest_for(2 * LEASE);
     assert_int_equal(tn__replica_slow_links(world->processes[0].replica, 0), 4);
@@ -156,7 +154,7 @@ static void a_link_whose_ping_has_no_answer_is_slow(void **state)
 
 static void a_checkpoint_is_copied_from_the_leader_rather_than_from_a_slow_follower(void **state)
 {
-    begin(TN_FEATURE_LEVEL);
+    begin();
     uint32_t leader = judged_leader();
     uint32_t follower = (leader + 1) % NODES;
     struct tn__replica_group *group =
@@ -178,7 +176,7 @@ static void a_checkpoint_is_copied_from_the_leader_rather_than_from_a_slow_follo
 
 static void a_restart_is_no_flap(void **state)
 {
-    begin(TN_FEATURE_LEVEL);
+    begin();
     tn__world_crash(world, 2, TN_SIM_DISK_LOSE_ALL, 0);
     rest_for(4 * LEASE);
     assert_int_equal(tn__world_start(world, 2), TN_OK);
@@ -189,7 +187,7 @@ static void a_restart_is_no_flap(void **state)
 
 static void each_roster_tests_the_links_anew(void **state)
 {
-    begin(TN_FEATURE_LEVEL);
+    begin();
     const struct tn__replica *replica = world->processes[0].replica;
     assert_int_equal(tn__replica_tested_links(replica, 1), ALL);
     faults.loses_long[1] = 4;
@@ -206,7 +204,7 @@ static void each_roster_tests_the_links_anew(void **state)
 /* Short frames pass at once, so no round trip shows the fault. */
 static void a_change_does_not_rely_on_an_uplink_that_is_too_slow_for_a_probe(void **state)
 {
-    begin(TN_FEATURE_LEVEL);
+    begin();
     const struct tn__roster *roster = &world->processes[0].replica->members.roster;
     faults.long_ns[2] = 3 * LEASE / 2;
     assert_int_equal(tn__world_remove(world, 0, "b"), TN_ERROR_BUSY);
@@ -221,7 +219,7 @@ static void a_change_does_not_rely_on_an_uplink_that_is_too_slow_for_a_probe(voi
 
 static void a_change_goes_on_if_all_links_are_equally_slow(void **state)
 {
-    begin(TN_FEATURE_LEVEL);
+    begin();
     faults.long_ns[0] = faults.long_ns[1] = faults.long_ns[2] = 3 * LEASE / 4;
     assert_int_equal(tn__world_remove(world, 0, "b"), TN_ERROR_BUSY);
     rest_for(10 * LEASE);
@@ -245,7 +243,7 @@ struct slots {
 
 static struct slots count_slots_of_a_removal(tn_time write_ns, void **state)
 {
-    begin(TN_FEATURE_LEVEL);
+    begin();
     const struct tn__replica_members *members = &world->processes[0].replica->members;
     faults.write_ns[0] = faults.write_ns[1] = faults.write_ns[2] = write_ns;
     assert_int_equal(tn__world_remove(world, 0, "b"), TN_ERROR_BUSY);
@@ -270,7 +268,7 @@ static void a_removal_takes_no_more_slots_on_slow_disks(void **state)
 
 static void S1_a_leader_on_slow_disks_appends_one_entry(void **state)
 {
-    begin(TN_FEATURE_LEVEL);
+    begin();
     uint32_t leader = judged_leader();
     uint64_t before = count_slots(0);
     faults.write_ns[0] = faults.write_ns[1] = faults.write_ns[2] = 2 * LEASE;
@@ -279,17 +277,6 @@ static void S1_a_leader_on_slow_disks_appends_one_entry(void **state)
     rest_for(30 * LEASE);
     assert_int_not_equal(judged_leader(), TN_WORLD_NONE);
     assert_int_equal(count_slots(0), before + 1);
-    judged_end(state);
-}
-
-static void a_former_level_has_no_reports(void **state)
-{
-    begin(TN_FEATURE_DELAYS - 1);
-    faults.write_ns[2] = 8 * LEASE;
-    judged_put(0, 1);
-    expect_slow(0, 10 * LEASE);
-    assert_int_equal(tn__replica_write_time(world->processes[0].replica, 2), 0);
-    assert_int_equal(tn__replica_tested_links(world->processes[0].replica, 1) & ALL, ALL);
     judged_end(state);
 }
 
@@ -307,7 +294,6 @@ int main(void)
         cmocka_unit_test(a_change_goes_on_if_all_links_are_equally_slow),
         cmocka_unit_test(a_removal_takes_no_more_slots_on_slow_disks),
         cmocka_unit_test(S1_a_leader_on_slow_disks_appends_one_entry),
-        cmocka_unit_test(a_former_level_has_no_reports),
     };
     return cmocka_run_group_tests_name("slow_member", tests, NULL, NULL);
 }

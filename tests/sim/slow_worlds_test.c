@@ -31,7 +31,6 @@ static void begin(enum tn__fault fault, uint64_t seed)
         .seed = 1,
         .nodes_count = NODES,
         .groups_count = 1,
-        .level = TN_FEATURE_LEVEL,
         .modes = {TN_LOG_MODE_LEASED},
         .lease = {.tables_count = 1,
                   .tables = {{.proposer_ns = LEASE, .acceptor_ns = 2 * LEASE, .names_max = 16}}}};
@@ -308,7 +307,6 @@ static void begin_calm(struct tn__world_options shape)
         .seed = 1, .delay_ns = DELAY_NS, .sync_ns = TN_MILLISECOND, .episode_ns = TN_SECOND};
     shape.seed = 1;
     shape.nodes_count = NODES;
-    shape.level = TN_FEATURE_LEVEL;
     shape.modes[0] = TN_LOG_MODE_LEASED;
     shape.lease.tables_count = 1;
     shape.lease.tables[0].proposer_ns = LEASE;

@@ -45,7 +45,6 @@ static void make(uint32_t count, uint32_t witnesses, const char *founders, tn_me
         .modes = {TN_LOG_MODE_LEASED, TN_LOG_MODE_LEASED, TN_LOG_MODE_FREE},
         .once_max = 30,
         .changes = 1,
-        .level = TN_FEATURE_LEVEL,
         .has_witnesses = 1,
         .witnesses_count = witnesses,
         .moves_groups = founders[0] != '\0',

@@ -49,8 +49,12 @@ static void set_all_disks(tn_time takes)
 static void start_world(uint64_t seed, uint32_t count, tn_time takes)
 {
     struct tn__world_options options = {
-        .seed = seed, .nodes_count = count, .groups_count = 1, .once_max = 30};
+        .seed = seed, .nodes_count = count, .groups_count = 2, .changes = 1, .once_max = 30};
     options.modes[0] = TN_LOG_MODE_LEASED;
+    options.modes[1] = TN_LOG_MODE_FREE; /* a slow member tests its disk in the cluster log */
+    /* A commit of more slots would overflow the small queue of a simulated executor. The leader
+     * would read them back from its slow disk, and give way because its machine lags (lag.h). */
+    options.log.window_slots = 8;
     options.lease.tables_count = 1;
     options.lease.tables[0].proposer_ns = LEASE;
     random_state = seed;
@@ -58,6 +62,7 @@ static void start_world(uint64_t seed, uint32_t count, tn_time takes)
     judged_begin(&options, on_frame);
     world->hooks.when = when;
     judged_start();
+    tn__world_keep_connections(world);
 }
 
 /* Returns the leader. */
@@ -174,7 +179,7 @@ static void slow_disks_do_not_change_the_leader(void **state)
         if (seed % 2 == 0) {
             set_all_disks(3 * LEASE);
         } else {
-            write_ns[old] = 3 * LEASE / 4; /* a batch may also wait for the next segment */
+            write_ns[old] = LEASE / 3; /* from half a lease time on, it would count as slow */
         }
         uint64_t before = committed_at(old);
         assert_int_equal(write_for(old, 30 * LEASE), 0);

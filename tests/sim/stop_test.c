@@ -33,7 +33,6 @@ static uint32_t begin(uint32_t nodes, enum tn_log_mode mode)
 {
     struct tn__world_options options = {
         .seed = 3, .nodes_count = nodes, .groups_count = 1, .once_max = 30};
-    options.level = TN_FEATURE_LEVEL;
     options.modes[0] = mode;
     options.lease.tables_count = 1;
     options.lease.tables[0].proposer_ns = LEASE_NS;

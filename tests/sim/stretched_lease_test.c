@@ -9,7 +9,6 @@
 
 #include <cmocka.h>
 
-#include "common/node_base/feature_level.h"
 #include "common/base/numbers.h"
 #include "common/base/random.h"
 #include "paxos/lease/lease_machine.h"
@@ -135,9 +134,9 @@ static void begin_world(struct tn__world_options options, tn_member_set far)
     run(15 * LEASE);
 }
 
-static void begin(uint64_t seed, tn_member_set far, uint32_t level)
+static void begin(uint64_t seed, tn_member_set far)
 {
-    begin_world((struct tn__world_options){.seed = seed, .groups_count = 1, .level = level}, far);
+    begin_world((struct tn__world_options){.seed = seed, .groups_count = 1}, far);
 }
 
 /* The witnesses are the last members. `founders` places the group on some members. */
@@ -147,7 +146,6 @@ static void begin_with_roster(uint32_t witnesses, const char *founders)
                                         .groups_count = 2,
                                         .modes = {[1] = TN_LOG_MODE_FREE},
                                         .changes = 1,
-                                        .level = TN_FEATURE_LEVEL,
                                         .has_witnesses = 1,
                                         .witnesses_count = witnesses,
                                         .moves_groups = founders[0] != '\0'};
@@ -202,7 +200,7 @@ static void expect_failover_within(tn_time span)
 /* All members are near again, but the lease is still stretched. */
 static void begin_stretched(void)
 {
-    begin(1, ALL, TN_FEATURE_LEVEL);
+    begin(1, ALL);
     net.far = 0;
     run(2 * LEASE);
     assert_in_range(time_left(), 3 * LEASE, 4 * LEASE);
@@ -211,7 +209,7 @@ static void begin_stretched(void)
 static void Q6_distant_members_elect_a_leader_and_write(void **state)
 {
     for (uint64_t seed = 1; seed <= 20; seed++) {
-        begin(seed, ALL, TN_FEATURE_LEVEL);
+        begin(seed, ALL);
         uint64_t before = tenures();
         for (uint32_t i = 0; i < 40; i++) {
             uint64_t name = put(i % NODES);
@@ -229,7 +227,7 @@ static void Q6_members_that_pause_keep_a_leader(void **state)
     uint64_t lapses = 0;
     tn_time longest_gap = 0;
     for (uint64_t seed = 1; seed <= 22; seed++) {
-        begin(seed, 0, TN_FEATURE_LEVEL);
+        begin(seed, 0);
         uint64_t before = tenures();
         tn_time led_at = world->now;
         net.pausing = ALL;
@@ -260,7 +258,7 @@ static tn_time longest_lease_of(uint32_t process, tn_time span)
 static void Q6_a_leader_that_stutters_alone_is_replaced_at_its_first_stall(void **state)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
-        begin(seed, 0, TN_FEATURE_LEVEL);
+        begin(seed, 0);
         uint32_t sick = owner();
         net.pausing = 1U << sick;
         assert_in_range(longest_lease_of(sick, 6 * LEASE), 1, LEASE);
@@ -274,7 +272,7 @@ static void Q6_a_leader_that_stutters_alone_is_replaced_at_its_first_stall(void 
 static void Q6_a_stretch_ends_when_only_the_leader_stays_sick(void **state)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
-        begin(seed, 0, TN_FEATURE_LEVEL);
+        begin(seed, 0);
         net.pausing = ALL;
         run(10 * LEASE);
         uint32_t sick = owner();
@@ -290,7 +288,7 @@ static void Q6_a_stretch_ends_when_only_the_leader_stays_sick(void **state)
 static void Q6_a_leader_that_the_others_need_stretches_its_lease(void **state)
 {
     for (uint32_t fault = 0; fault < 3; fault++) {
-        begin(1, 0, TN_FEATURE_LEVEL);
+        begin(1, 0);
         uint32_t sick = owner();
         uint32_t other = (sick + 1) % NODES;
         uint64_t before = tenures();
@@ -337,7 +335,7 @@ static void Q6_a_better_leader_is_a_full_voter_of_the_group(void **state)
 
 static void Q6_a_start_is_no_pause(void **state)
 {
-    begin(1, 0, TN_FEATURE_LEVEL);
+    begin(1, 0);
     uint32_t follower = (owner() + 1) % NODES;
     tn__world_crash(world, follower, TN_SIM_DISK_LOSE_ALL, 0);
     assert_int_equal(tn__world_start(world, follower), TN_OK);
@@ -355,7 +353,7 @@ static void note_stretch(void *context, uint32_t group, tn_time lease_ns, tn_tim
 
 static void Q6_the_world_learns_of_the_begin_and_the_end_of_a_stretch(void **state)
 {
-    begin(1, 0, TN_FEATURE_LEVEL);
+    begin(1, 0);
     world->processes[owner()].replica->world.stretches = note_stretch;
     net.pausing = ALL & ~(1U << owner());
     net.are_in_step = true;
@@ -376,8 +374,7 @@ static void note_any_stretch(void *context, uint32_t group, tn_time lease_ns, tn
 
 static void Q6_a_member_reports_one_stretch_for_all_its_groups(void **state)
 {
-    begin_world((struct tn__world_options){.seed = 1, .groups_count = 2, .level = TN_FEATURE_LEVEL},
-                0);
+    begin_world((struct tn__world_options){.seed = 1, .groups_count = 2}, 0);
     uint32_t leader = owner();
     assert_int_equal(tn__lease_judge_owner(leases, 0, "log/1", 5), leader);
     world->processes[leader].replica->world.stretches = note_any_stretch;
@@ -395,7 +392,7 @@ static void Q6_a_member_reports_one_stretch_for_all_its_groups(void **state)
 
 static void Q6_a_leader_that_is_distant_alone_leaves_the_lead_to_the_others(void **state)
 {
-    begin(1, 0, TN_FEATURE_LEVEL);
+    begin(1, 0);
     uint32_t distant = owner();
     net.far = 1U << distant;
     assert_in_range(longest_lease_of(distant, 8 * LEASE), 1, LEASE);
@@ -409,7 +406,7 @@ static void Q6_a_leader_that_is_distant_alone_leaves_the_lead_to_the_others(void
 static void Q7_a_stretch_that_is_not_stored_leaves_the_usual_lease(void **state)
 {
     for (uint64_t seed = 0; seed < 12; seed++) {
-        begin(seed + 1, 0, TN_FEATURE_LEVEL);
+        begin(seed + 1, 0);
         uint32_t leader = owner();
         uint64_t before = tenures();
         net.hanging = seed % 3 == 0 ? ALL : ALL & ~(1U << leader);
@@ -431,7 +428,7 @@ static void Q7_a_stretch_that_is_not_stored_leaves_the_usual_lease(void **state)
 static void Q7_a_new_owner_waits_for_the_writes_and_then_falls_back(void **state)
 {
     for (uint32_t hangs = 0; hangs <= 1; hangs++) {
-        begin(1, 0, TN_FEATURE_LEVEL);
+        begin(1, 0);
         uint32_t former = owner();
         freeze(former);
         net.hanging = hangs != 0 ? ALL : 0;
@@ -455,7 +452,7 @@ static void Q7_a_new_owner_waits_for_the_writes_and_then_falls_back(void **state
 static void Q7_one_disk_that_hangs_prevents_no_stretch(void **state)
 {
     for (uint32_t i = 0; i < NODES; i++) {
-        begin(1, 0, TN_FEATURE_LEVEL);
+        begin(1, 0);
         net.hanging = 1U << i;
         net.far = ALL;
         run(15 * LEASE);
@@ -502,7 +499,7 @@ static void Q6_Q4_the_lease_shrinks_and_no_deadline_falls(void **state)
 
 static void Q6_single_delays_and_one_distant_member_stretch_nothing(void **state)
 {
-    begin(1, 0, TN_FEATURE_LEVEL);
+    begin(1, 0);
     for (uint32_t i = 0; i < 6; i++) {
         tn__world_round_trip(world, owner(), (owner() + 1) % NODES, LEASE);
         tn__world_round_trip(world, owner(), (owner() + 2) % NODES, LEASE);
@@ -512,15 +509,6 @@ static void Q6_single_delays_and_one_distant_member_stretch_nothing(void **state
     }
     net.far = 1U << (owner() + 1) % NODES;
     run(10 * LEASE);
-    assert_in_range(time_left(), 1, LEASE);
-    end(state);
-}
-
-static void Q6_waits_for_its_feature_level(void **state)
-{
-    begin(1, ALL, TN_FEATURE_STRETCHING - 1);
-    net.far = 0;
-    run(5 * LEASE);
     assert_in_range(time_left(), 1, LEASE);
     end(state);
 }
@@ -634,7 +622,6 @@ int main(void)
         cmocka_unit_test(Q7_a_stretched_lease_falls_back_before_it_ends),
         cmocka_unit_test(Q6_Q4_the_lease_shrinks_and_no_deadline_falls),
         cmocka_unit_test(Q6_single_delays_and_one_distant_member_stretch_nothing),
-        cmocka_unit_test(Q6_waits_for_its_feature_level),
         cmocka_unit_test(Q6_another_name_in_the_table_keeps_the_configured_time),
         cmocka_unit_test(Q2_acceptors_that_restart_wait_for_a_stretched_lease),
         cmocka_unit_test(Q6_a_suspension_ends_a_stretched_lease),

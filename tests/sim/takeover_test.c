@@ -124,6 +124,33 @@ static void a_greeting_names_what_differs(void **state)
     }
 }
 
+static void the_only_voter_must_be_this_member_if_the_list_has_several(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *name;
+        const char *addresses;
+        uint32_t members_count;
+        uint32_t join_count;
+        bool is_taken;
+    } cases[] = {
+        {"default", "localhost:2380", 3, 0, false}, {"b", "b:1", 0, 2, false},
+        {"default", "localhost:2380", 1, 0, true},  {"a", "moved:1", 3, 0, true},
+        {"renamed", "other:1,a:1", 3, 0, true},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        const struct tn_node_options options = {.name = "a",
+                                                .members_count = cases[i].members_count,
+                                                .join_count = cases[i].join_count};
+        char why[800];
+        struct tn__text text;
+        tn__text_init(&text, why, sizeof(why));
+        assert_int_equal(
+            tn__takeover_judge_alone(cases[i].name, cases[i].addresses, &options, "a:1", &text),
+            cases[i].is_taken);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -132,6 +159,7 @@ int main(void)
         cmocka_unit_test_setup(X4_runs_that_do_not_fit_count_only_above_the_top, begin),
         cmocka_unit_test_setup(members_need_names_of_their_own, begin),
         cmocka_unit_test(a_greeting_names_what_differs),
+        cmocka_unit_test(the_only_voter_must_be_this_member_if_the_list_has_several),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -586,7 +586,9 @@ void log_cluster_start_unconnected(struct log_cluster *cluster, uint32_t index)
     memset(node->reads, 0, READS_MAX * sizeof(node->reads[0]));
     node->log = tn_log_init(memory, &node->options, &recovered, cluster->now);
     node->has_position = false;
-    tn__log_follow_level(node->log, &cluster->level);
+    if (cluster->recalls) {
+        tn__log_use_recalls(node->log);
+    }
     tn__log_set_roles(node->log,
                       &(struct tn__log_roles){cluster->witnesses, cluster->leaving, false});
     restore(node, &recovered);
@@ -712,4 +714,12 @@ void cluster_free(struct log_cluster *cluster)
     free(cluster->slot_of);
     free(cluster->refused);
     free(cluster);
+}
+
+void cluster_use_recalls(struct log_cluster *cluster)
+{
+    cluster->recalls = true;
+    for (uint32_t i = 0; i < cluster->nodes_count; i++) {
+        tn__log_use_recalls(cluster->nodes[i].log);
+    }
 }

@@ -116,7 +116,7 @@ struct log_cluster {
     uint32_t cut;         /* members that neither send nor receive */
     uint32_t witnesses;   /* of cluster_new_with_witnesses() */
     uint32_t leaving;     /* of cluster_set_leaving() */
-    uint32_t level;       /* the feature level of all members. [0] */
+    bool recalls;         /* of cluster_use_recalls() */
     uint32_t value_bytes; /* of each proposal. [100] */
     uint64_t contents;    /* given out so far */
     struct cluster_mail *mail;
@@ -143,6 +143,9 @@ void cluster_set_leaving(struct log_cluster *cluster, uint32_t leaving);
 void cluster_store_position(struct log_cluster *cluster, uint32_t node);
 /* Everything is taken down; every payload's references must come to nothing. */
 void cluster_free(struct log_cluster *cluster);
+
+/* All members recall their forwards, as in a replica. All must be running. */
+void cluster_use_recalls(struct log_cluster *cluster);
 
 void cluster_crash(struct log_cluster *cluster, uint32_t node);
 void log_cluster_start(struct log_cluster *cluster, uint32_t node);

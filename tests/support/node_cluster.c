@@ -94,7 +94,7 @@ void cluster_make(struct cluster *cluster, uint32_t count, const char *host)
         pthread_mutex_init(&node->mutex, NULL);
         snprintf(node->name, sizeof(node->name), "%c", (char)('a' + (int)i));
         snprintf(node->address, sizeof(node->address), "%s:%u", host, (unsigned)node->port);
-        snprintf(node->data_dir, sizeof(node->data_dir), "%s/%s", cluster->directory, node->name);
+        snprintf(node->data_dir, sizeof(node->data_dir), "%s/%c", cluster->directory, *node->name);
         cluster->members[i].name = node->name;
         cluster->members[i].peer_address = node->address;
         node->options.name = node->name;

@@ -130,7 +130,6 @@ static uint64_t add_long_result(uint32_t member)
 
 static void fill_the_table_of_ids(void)
 {
-    AWAIT(tn_node_feature_level(stage.cluster.nodes[MEMBER_C].node) >= 2);
     for (uint32_t i = 0; i < LONG_RESULTS; i++) {
         earlier.long_clients[i] = add_long_result(MEMBER_C);
     }
@@ -419,7 +418,6 @@ static void repeat_a_request(uint32_t member)
 
 static void repeat_a_request_at_c(void)
 {
-    AWAIT(tn_node_feature_level(stage.cluster.nodes[MEMBER_C].node) >= 3);
     repeat_a_request(MEMBER_C);
 }
 

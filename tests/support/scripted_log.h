@@ -164,10 +164,9 @@ void tn__log_follow_round_trips(struct tn_log *log, const struct tn__round_trips
     (void)trips;
 }
 
-void tn__log_follow_level(struct tn_log *log, const uint32_t *level)
+void tn__log_use_recalls(struct tn_log *log)
 {
     (void)log;
-    (void)level;
 }
 
 bool tn__log_set_roster_version(struct tn_log *log, uint32_t version)

@@ -111,8 +111,8 @@ def add_generated(copy: Copy, folder: pathlib.Path, has_playground: bool) -> Non
 
 
 def adjust_search(site: pathlib.Path, navigation: pages.Navigation) -> None:
-    """The search finds only pages of the navigation, and not those that lead on from former
-    paths, the list of all pages, or the changelog. Each option of a man page is a result."""
+    """The search finds only pages of the navigation, and not the list of all pages or the
+    changelog. Each option of a man page is a result."""
     wanted = {path.replace("README.md", "").replace(".md", ".html")
               for path in pages.paths_in(navigation) if path != INDEX}
     path = site / "search/search_index.json"

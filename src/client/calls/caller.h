@@ -142,6 +142,7 @@ struct tn__call_request {
      * may take all the time that is left. */
     bool is_once;
     struct tn__write_client *writer; /* for tn__caller_write() */
+    bool may_resume;                 /* see there */
     /* After the status 200 the answer has no JSON, and the caller reads its lines from the current
      * endpoint. */
     bool is_stream;
@@ -175,6 +176,7 @@ struct tn__call_failure {
     bool may_be_done;            /* one of them may have executed the request */
     bool is_stalled;             /* one of them has left the opening of a session undecided */
     bool is_once;                /* as in the request */
+    int final_error;             /* not TN_OK: a write has ended so, and is not to be repeated */
 };
 
 /* Send a request in one round, and print nothing. True: there is an answer, from the current
@@ -185,9 +187,9 @@ struct tn__call_failure {
 bool tn__caller_send(struct tn__caller *caller, const struct tn__call_request *request,
                      struct tn__call_answer *answer, struct tn__call_failure *failure);
 
-/* Is this endpoint a full member that is up to date and has a quorum? FINAL: it is, or it is etcd
- * or a former release, which can't tell. NOT_DONE: it is not. ASK_ANOTHER: it gives no answer, or
- * is a witness. node->why has the reason. */
+/* Is this endpoint a full member that is up to date and has a quorum? FINAL: it is, or it is etcd,
+ * which can't tell. NOT_DONE: it is not. ASK_ANOTHER: it gives no answer, or is a witness.
+ * node->why has the reason. */
 enum tn__answer_verdict tn__call_probe(struct tn__http *node, tn_time deadline);
 
 /* Go on to the first endpoint that passes tn__call_probe(), or else to the first full member that

@@ -85,19 +85,6 @@ void tn__caller_find_credentials(struct tn__caller *caller,
     }
 }
 
-/* A client that has no TLS at all sends its password in the clear on purpose. */
-static void omit_needless_password_warning(struct tn__caller *caller)
-{
-    bool has_tls = caller->tls.ca_file != NULL;
-    for (uint32_t i = 0; i < caller->nodes_count; i++) {
-        has_tls = has_tls || caller->nodes[i].secure;
-    }
-    caller->tls.password_warning = has_tls ? caller->tls.password_warning : NULL;
-    for (uint32_t i = 0; i < caller->nodes_count; i++) {
-        caller->nodes[i].tls.password_warning = caller->tls.password_warning;
-    }
-}
-
 int tn__caller_open(struct tn__caller *caller, const struct tn__endpoint_list *endpoints,
                     char why[TN_HTTP_WHY_BYTES])
 {
@@ -110,6 +97,9 @@ int tn__caller_open(struct tn__caller *caller, const struct tn__endpoint_list *e
         return TN_ERROR_NO_MEMORY;
     }
     for (uint32_t i = 0; i < endpoints->count; i++) {
+        caller->tls.has_secure_endpoint |= tn__http_names_tls(endpoints->items[i]);
+    }
+    for (uint32_t i = 0; i < endpoints->count; i++) {
         int error = tn__http_open(&caller->nodes[i], endpoints->items[i], &caller->tls);
         if (error != TN_OK) {
             memcpy(why, caller->nodes[i].why, TN_HTTP_WHY_BYTES);
@@ -117,7 +107,6 @@ int tn__caller_open(struct tn__caller *caller, const struct tn__endpoint_list *e
         }
         caller->nodes_count++;
     }
-    omit_needless_password_warning(caller);
     return TN_OK;
 }
 

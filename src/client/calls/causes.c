@@ -72,8 +72,7 @@ void tn__caller_explain_denial(struct tn__caller *caller, const char *error,
     json_decref(answer.json);
 }
 
-/* The member's status names the member whose quota is reached. Releases up to 0.4.0 name none, and
- * give the same error for a full disk. */
+/* The member's status names the member whose quota is reached. etcd has no such status. */
 void tn__caller_explain_no_space(struct tn__caller *caller, const char *error,
                                  char message[TN_CALL_MESSAGE_BYTES])
 {
@@ -87,7 +86,7 @@ void tn__caller_explain_no_space(struct tn__caller *caller, const char *error,
     tn__text_add(&text, "%.300s: ", error);
     if (alarm == NULL && disk != NULL) {
         tn__text_add(&text, "%s", tn__json_text(disk, "reason", "?"));
-    } else if (json_object_get(alarm, "remedy") != NULL) {
+    } else if (alarm != NULL) {
         tn__text_add(&text, "%s", tn__json_text(alarm, "reason", "?"));
     } else {
         (void)tn__condition_describe(TN_CONDITION_NOSPACE, NULL, &text);

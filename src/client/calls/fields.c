@@ -87,9 +87,10 @@ json_t *tn__json_range(const char *key, size_t count, bool prefix)
                      end == NULL ? tn__json_encode("", 1) : end);
 }
 
-json_t *tn__json_put(const char *key, const char *value, size_t value_bytes, int64_t lease)
+json_t *tn__json_put(const char *key, size_t key_bytes, const char *value, size_t value_bytes,
+                     int64_t lease)
 {
-    return json_pack("{s:o, s:o, s:I}", "key", tn__json_encode(key, strlen(key)), "value",
+    return json_pack("{s:o, s:o, s:I}", "key", tn__json_encode(key, key_bytes), "value",
                      tn__json_encode(value, value_bytes), "lease", (json_int_t)lease);
 }
 
@@ -110,6 +111,11 @@ json_t *tn__json_copy(json_t *object)
 int64_t tn__json_revision(const json_t *answer)
 {
     return tn__json_integer(json_object_get(answer, "header"), "revision");
+}
+
+uint64_t tn__json_cluster(const json_t *answer)
+{
+    return strtoull(tn__json_text(json_object_get(answer, "header"), "cluster_id", ""), NULL, 10);
 }
 
 const json_t *tn__json_condition(const json_t *status, enum tn__condition condition)

@@ -37,7 +37,8 @@ int64_t tn__json_integer(const json_t *object, const char *name);
 json_t *tn__json_range(const char *key, size_t count, bool prefix);
 
 /* A request that sets a key. `lease` 0: none. */
-json_t *tn__json_put(const char *key, const char *value, size_t value_bytes, int64_t lease);
+json_t *tn__json_put(const char *key, size_t key_bytes, const char *value, size_t value_bytes,
+                     int64_t lease);
 
 /* Add `fields` to `object`, and return it. Takes both. NULL: one is NULL, or out of memory. */
 json_t *tn__json_merge(json_t *object, json_t *fields);
@@ -47,6 +48,9 @@ json_t *tn__json_copy(json_t *object);
 
 /* The revision in the header of an answer. */
 int64_t tn__json_revision(const json_t *answer);
+
+/* The cluster id in the header of an answer; 0: there is none. */
+uint64_t tn__json_cluster(const json_t *answer);
 
 /* The status's entry for a health condition; NULL: the member does not have that condition. */
 const json_t *tn__json_condition(const json_t *status, enum tn__condition condition);

@@ -28,14 +28,30 @@ bool tn__login_is_needless(const json_t *answer)
            tn__reason_of(answer) == TN_REFUSED_NOT_FOUND;
 }
 
+/* A member may advertise an http:// URL. A client that is set up for TLS logs in there only if its
+ * user has written such an endpoint, too. */
+static enum tn__http_plain_login find_plain_login(const struct tn__caller *caller)
+{
+    enum tn__http_plain_login found = TN_PLAIN_LOGIN_NOWHERE;
+    for (uint32_t i = 0; i < caller->nodes_count; i++) {
+        const struct tn__http *node = &caller->nodes[i];
+        if (node->secure) {
+            continue;
+        }
+        if (!tn__http_is_local(node) || !tn__http_expects_tls(&caller->tls)) {
+            return TN_PLAIN_LOGIN_ANYWHERE;
+        }
+        found = TN_PLAIN_LOGIN_LOCAL;
+    }
+    return found;
+}
+
 void tn__caller_attach_login(struct tn__caller *caller, struct tn__http_login *login)
 {
     caller->tls.login = login;
-    /* A member may advertise an http:// URL, although all endpoints have TLS. */
-    login->needs_tls = true;
+    login->without_tls = find_plain_login(caller);
     for (uint32_t i = 0; i < caller->nodes_count; i++) {
         caller->nodes[i].tls.login = login;
-        login->needs_tls = login->needs_tls && caller->nodes[i].secure;
     }
 }
 

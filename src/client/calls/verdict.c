@@ -5,6 +5,7 @@
 
 #include <tenure/error.h>
 
+#include "client/calls/fields.h"
 #include "common/http/answer.h"
 
 /* Status codes of gRPC. */
@@ -55,18 +56,6 @@ static const struct known_text {
     {"the session has ended", TN_REFUSED_SESSION_ENDED, TN_ANSWER_FINAL},
     {"root user does not exist", TN_REFUSED_NO_ROOT_USER, TN_ANSWER_FINAL},
     {"root user does not have root role", TN_REFUSED_NO_ROOT_ROLE, TN_ANSWER_FINAL},
-};
-
-/* Releases up to 0.4.0 have no code of their own for these refusals. */
-static const struct {
-    const char *error;
-    struct known_text text;
-} former_texts[] = {
-    {"conflict", {"changed meanwhile", TN_REFUSED_OUTDATED, TN_ANSWER_FINAL}},
-    {"conflict", {"no quorum: too many of the members", TN_REFUSED_OTHER, TN_ANSWER_NOT_DONE}},
-    {"conflict", {"can't check the client's rights", TN_REFUSED_OTHER, TN_ANSWER_NOT_DONE}},
-    {"no_quorum", {"rights can't be checked now", TN_REFUSED_OTHER, TN_ANSWER_NOT_DONE}},
-    {"bad_request", {"\"forward\" is not a field", TN_REFUSED_NO_FORWARDING, TN_ANSWER_FINAL}},
 };
 
 /* The errors of tenure's own API, each with the one status that it has (api.md). */
@@ -212,12 +201,6 @@ static const struct known_text *find_text(const json_t *error)
             return &known_texts[i];
         }
     }
-    for (size_t i = 0; i < sizeof(former_texts) / sizeof(former_texts[0]); i++) {
-        if (strcmp(text_of(error, "error"), former_texts[i].error) == 0 &&
-            strstr(message, former_texts[i].text.part) != NULL) {
-            return &former_texts[i].text;
-        }
-    }
     return NULL;
 }
 
@@ -267,6 +250,29 @@ static enum tn__answer_verdict judge_refusal(int status, const json_t *error)
     }
     const struct known_text *known = find_text(error);
     return known != NULL ? known->verdict : own != NULL ? own->verdict : judge_code(code_of(error));
+}
+
+const char *tn__refusal_code(int status, const json_t *answer)
+{
+    static const char *const of_reason[TN_ANSWER_REASONS_END] = {
+        [TN_REFUSED_NO_SPACE] = "limit",         [TN_REFUSED_CORRUPT] = "store",
+        [TN_REFUSED_TOO_LARGE] = "too_large",    [TN_REFUSED_TOO_MANY_OPERATIONS] = "bad_request",
+        [TN_REFUSED_DENIED] = "forbidden",       [TN_REFUSED_NO_USER] = "unauthorized",
+        [TN_REFUSED_OLD_TOKEN] = "unauthorized",
+    };
+    static const char *const of_number[] = {
+        [3] = "bad_request", [5] = "not_found", [7] = "forbidden", [8] = "limit"};
+    const json_t *error = tn__error_in(answer);
+    const char *code = of_reason[tn__reason_of(answer)];
+    uint64_t number = (uint64_t)tn__json_number(error, "code", 0);
+    if (code != NULL || status == 401) {
+        return code != NULL ? code : "unauthorized";
+    }
+    if (number == 0) {
+        return tn__json_text(error, "error", "");
+    }
+    code = number < sizeof(of_number) / sizeof(of_number[0]) ? of_number[number] : NULL;
+    return code != NULL ? code : "store";
 }
 
 enum tn__answer_verdict tn__verdict_of(int result, int status, const json_t *answer)

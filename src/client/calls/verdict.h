@@ -6,7 +6,7 @@
  * may have made it after it has passed the request on. So its fields prove nothing.
  *
  * tenure's own reasons are codes: the fields `error`, `cause` and `outdated` (api.md). Only the
- * errors of etcd's API and of former releases are recognized by their text, in one table. */
+ * errors of etcd's API are recognized by their text, in one table. */
 #ifndef TN_CLIENT_VERDICT_H
 #define TN_CLIENT_VERDICT_H
 
@@ -44,10 +44,9 @@ enum tn__answer_reason {
     TN_REFUSED_AUTH_OFF,
     TN_REFUSED_NO_ROOT_USER,
     TN_REFUSED_NO_ROOT_ROLE,
-    TN_REFUSED_NOT_FOUND,     /* tenure's own error; for a path of etcd's API: there is no store */
-    TN_REFUSED_OUTDATED,      /* the members have changed since the version that was given */
-    TN_REFUSED_BUSY,          /* the same member may serve the request in a moment */
-    TN_REFUSED_NO_FORWARDING, /* the server does not know the field `forward` */
+    TN_REFUSED_NOT_FOUND, /* tenure's own error; for a path of etcd's API: there is no store */
+    TN_REFUSED_OUTDATED,  /* the members have changed since the version that was given */
+    TN_REFUSED_BUSY,      /* the same member may serve the request in a moment */
     TN_REFUSED_SESSION_ENDED,
     TN_ANSWER_REASONS_END,
 };
@@ -68,6 +67,9 @@ void tn__describe_foreign_answer(int status, const json_t *answer, struct tn__te
 const char *tn__refusal_message(const json_t *answer);
 
 enum tn__answer_reason tn__reason_of(const json_t *answer);
+
+/* The name of a final refusal in docs/reference/api.md. Those of etcd's API have only a number. */
+const char *tn__refusal_code(int status, const json_t *answer);
 
 /* Judge one attempt. `result` is that of tn__http_call(). If it is TN_OK, `status` is the HTTP
  * status, and `answer` the body, or NULL if that is no JSON. */

@@ -9,6 +9,7 @@
 #include "client/calls/login.h"
 #include "client/calls/sending.h"
 #include "common/os/clock.h"
+#include "common/os/entropy.h"
 
 /* Between two rounds. A round with less time than the shortest pause does not begin. */
 #define PAUSE_NS_MIN (50 * TN_MILLISECOND)
@@ -71,8 +72,28 @@ static enum tn__write_outcome classify_refusal(const struct turn *turn, const st
     if (reason == TN_REFUSED_SESSION_ENDED) {
         return TN_WRITE_GOT_SESSION_ENDED;
     }
+    if (reason == TN_REFUSED_LEASE_NOT_FOUND) {
+        return TN_WRITE_GOT_NO_LEASE;
+    }
     bool needs_login = reason == TN_REFUSED_NO_USER || reason == TN_REFUSED_OLD_TOKEN;
     return needs_login && turn->may_log_in ? TN_WRITE_GOT_LOGIN_NEEDED : TN_WRITE_GOT_FINAL_REFUSAL;
+}
+
+/* The alarms NOSPACE and CORRUPT hold for all members, and may be stored as a number's result. A
+ * refusal with a cause only borrows their text. */
+static bool is_alarm(const json_t *answer)
+{
+    enum tn__answer_reason reason = tn__reason_of(answer);
+    return (reason == TN_REFUSED_NO_SPACE || reason == TN_REFUSED_CORRUPT) &&
+           json_object_get(answer, "cause") == NULL;
+}
+
+/* A proxy would refuse each copy alike. The four other statuses may pass. */
+static bool is_refusal_of_proxy(const struct reply *reply)
+{
+    int status = reply->answer.status;
+    return reply->result == TN_ERROR_MALFORMED && status / 100 == 4 && status != 401 &&
+           status != 404 && status != 408 && status != 429;
 }
 
 static enum tn__write_outcome classify(const struct turn *turn, const struct reply *reply)
@@ -88,9 +109,12 @@ static enum tn__write_outcome classify(const struct turn *turn, const struct rep
         (answer->status == 404 && tn__reason_of(answer->json) != TN_REFUSED_LEASE_NOT_FOUND)) {
         return TN_WRITE_GOT_NO_PATH;
     }
+    if (is_refusal_of_proxy(reply)) {
+        return TN_WRITE_GOT_FINAL_REFUSAL;
+    }
     switch (tn__verdict_of(reply->result, answer->status, answer->json)) {
     case TN_ANSWER_NOT_DONE:
-        return TN_WRITE_GOT_PASSING_REFUSAL;
+        return is_alarm(answer->json) ? TN_WRITE_GOT_FINAL_REFUSAL : TN_WRITE_GOT_PASSING_REFUSAL;
     case TN_ANSWER_ASK_ANOTHER:
         return TN_WRITE_GOT_SILENCE;
     default:
@@ -112,6 +136,17 @@ static void note_reply(const struct turn *turn, const struct reply *reply)
                      tn__reason_of(json) == TN_REFUSED_TIMED_OUT ? TN_ERROR_TIMEOUT
                                                                  : reply->result);
     json_decref(reply->answer.json);
+}
+
+/* The write has ended without an answer that the caller could use. Earlier ones do not count. */
+static void end_with_error(const struct turn *turn, const struct reply *reply, int error)
+{
+    struct tn__sending *sending = &turn->writing->sending;
+    json_decref(sending->answer->json);
+    *sending->answer = (struct tn__call_answer){0};
+    sending->rank = TN_RANK_NONE;
+    sending->failure->final_error = error;
+    note_reply(turn, reply);
 }
 
 static enum tn__write_step report(const struct turn *turn, enum tn__write_outcome outcome)
@@ -225,6 +260,7 @@ static void unwrap(const struct turn *turn, struct reply *reply)
 static enum tn__write_step send_copy(const struct turn *turn, bool is_first)
 {
     struct tn__sending *sending = &turn->writing->sending;
+    const struct tn__write_client *writer = turn->writing->writer;
     bool is_wrapped = turn->writing->route->request != NULL;
     if (is_first && !tn__sending_has_time(sending, turn->node)) {
         return report(turn, TN_WRITE_GOT_NEVER_SENT);
@@ -236,13 +272,23 @@ static enum tn__write_step send_copy(const struct turn *turn, bool is_first)
     }
     enum tn__write_outcome outcome = classify(turn, &reply);
     /* The largest put that a server accepts does not fit into a transaction. */
-    if (is_wrapped && is_first && tn__reason_of(reply.answer.json) == TN_REFUSED_TOO_LARGE) {
+    if (is_wrapped && is_first && !writer->is_bound &&
+        tn__reason_of(reply.answer.json) == TN_REFUSED_TOO_LARGE) {
         outcome = TN_WRITE_GOT_NO_PATH;
     }
     enum tn__write_step step = report(turn, outcome);
     if (step == TN_WRITE_DO_PROBE || step == TN_WRITE_DO_LOG_IN) {
         json_decref(reply.answer.json);
-    } else if (is_first || outcome == TN_WRITE_GOT_RESULT || outcome == TN_WRITE_GOT_SILENCE) {
+    } else if (is_refusal_of_proxy(&reply)) {
+        end_with_error(turn, &reply,
+                       reply.answer.status == 413 ? TN_ERROR_TOO_LARGE : TN_ERROR_DENIED);
+    } else if (is_first && outcome == TN_WRITE_GOT_SESSION_ENDED) {
+        end_with_error(turn, &reply, TN_ERROR_TIMEOUT);
+    } else if (outcome == TN_WRITE_GOT_NO_LEASE) {
+        (void)tn__sending_record(sending, turn->node, reply.result, &reply.answer);
+        sending->failure->may_be_done = false;
+    } else if ((is_first && outcome != TN_WRITE_GOT_NO_PATH) || outcome == TN_WRITE_GOT_RESULT ||
+               outcome == TN_WRITE_GOT_SILENCE) {
         (void)tn__sending_record(sending, turn->node, reply.result, &reply.answer);
     } else {
         note_reply(turn, &reply); /* O11: it is only about this copy */
@@ -360,6 +406,20 @@ static bool await_round(struct tn__sending *sending, tn_time pause)
     return true;
 }
 
+/* False: `failure` has the reason. */
+static bool begin_write(struct tn__write_client *writer, struct tn__call_failure *failure)
+{
+    uint32_t random;
+    if (tn__entropy_draw(&random, sizeof(random)) != TN_OK) {
+        failure->final_error = TN_ERROR_NO_MEMORY;
+        (void)snprintf(failure->why, sizeof(failure->why),
+                       "a write needs random numbers: allow the system call getrandom");
+        return false;
+    }
+    tn__write_client_begin(writer, random);
+    return true;
+}
+
 bool tn__caller_write(struct tn__caller *caller, const struct tn__call_request *request,
                       struct tn__call_answer *answer, struct tn__call_failure *failure)
 {
@@ -368,7 +428,10 @@ bool tn__caller_write(struct tn__caller *caller, const struct tn__call_request *
                               .writer = writer,
                               .route = find_route(request->path)};
     tn_assert(writing.route != NULL);
-    tn__write_client_begin(writer);
+    bool resumes = request->may_resume && writer->state == TN_WRITE_READY;
+    if (!resumes && !begin_write(writer, failure)) {
+        return tn__sending_end(&writing.sending);
+    }
     for (tn_time pause = 0;;
          pause = tn__larger(PAUSE_NS_MIN, tn__smaller(2 * pause, PAUSE_NS_MAX))) {
         const struct tn__call_round round = {.attempt = take_turn,
@@ -380,7 +443,8 @@ bool tn__caller_write(struct tn__caller *caller, const struct tn__call_request *
             break;
         }
     }
-    if (writer->state != TN_WRITE_IDLE) {
+    bool stays = request->may_resume && writer->is_bound && writer->state == TN_WRITE_READY;
+    if (writer->state != TN_WRITE_IDLE && !stays) {
         writing.step = tn__write_client_give_up(writer);
     }
     /* A plain write that is repeated may have been done, whatever its last answer is. */

@@ -13,7 +13,10 @@ bool tn__is_store_write(const char *path);
  * meanwhile.
  *
  * A write in doubt goes on in further rounds, up to the request's `call_end`, and logs in as
- * needed. So the write has ended when this returns, and failure->may_be_done means "unknown".
+ * needed. So failure->may_be_done means "unknown".
+ *
+ * If the request `may_resume`, a write that is bound to its number (O10) outlasts its round: the
+ * writer is not idle then. Call again with the same body, or call tn__write_client_give_up().
  *
  * In a session, a put or deletion travels as a transaction, but gets the answer of its own path. A
  * plain write is the request as it is. So that is repeated if the request is not `is_once`. */

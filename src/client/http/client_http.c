@@ -14,7 +14,6 @@
 #include "client/http/client_wait.h"
 #include "client/http/connection.h"
 #include "client/http/pool.h"
-#include "client/http/password_warning.h"
 #include "common/json/json_load.h"
 #include "common/net/address.h"
 #include "common/os/clock.h"
@@ -22,32 +21,64 @@
 /* So much of a request's body is copied, to leave in one write with the head. */
 #define BODY_COPIED_BYTES_MAX (64U << 10)
 
+static const char plain_scheme[] = "http://";
+static const char secure_scheme[] = "https://";
+
+bool tn__http_names_tls(const char *endpoint)
+{
+    return strncmp(endpoint, secure_scheme, strlen(secure_scheme)) == 0 ||
+           (tn__address_is_unix(endpoint) && strncmp(endpoint, "unixs", 5) == 0);
+}
+
+bool tn__http_is_local(const struct tn__http *http)
+{
+    struct tn__address address = {0};
+    (void)snprintf(address.host, sizeof(address.host), "%s", http->address.host);
+    return tn__address_is_unix(http->endpoint) || tn__address_is_loopback(&address);
+}
+
+/* Set `address` and `secure`. False with `why` filled. */
+static bool parse_endpoint(struct tn__http *http, const char *endpoint)
+{
+    const struct tn__http_tls *tls = &http->tls;
+    const char *address = endpoint;
+    if (strncmp(endpoint, secure_scheme, strlen(secure_scheme)) == 0) {
+        address += strlen(secure_scheme);
+    } else if (strncmp(endpoint, plain_scheme, strlen(plain_scheme)) == 0) {
+        address += strlen(plain_scheme);
+    }
+    if (!tn__flag_parse_address(address, false, &http->address, http->why)) {
+        return false;
+    }
+    if (address != endpoint || tn__address_is_unix(endpoint)) {
+        http->secure = tn__http_names_tls(endpoint);
+    } else {
+        http->secure = tls->ca_file != NULL || tn__http_has_certificate(tls) ||
+                       (tls->has_secure_endpoint && !tn__http_is_local(http));
+    }
+    return true;
+}
+
+static bool may_log_in(const struct tn__http *http, const struct tn__http_login *login)
+{
+    return http->secure || login->without_tls == TN_PLAIN_LOGIN_ANYWHERE ||
+           (login->without_tls == TN_PLAIN_LOGIN_LOCAL && tn__http_is_local(http));
+}
+
 int tn__http_open(struct tn__http *http, const char *endpoint, const struct tn__http_tls *tls)
 {
-    static const char plain[] = "http://";
-    static const char secure[] = "https://";
     memset(http, 0, sizeof(*http));
     http->socket = http->wake = http->second_wake = -1;
     http->body_bytes_max = TN_HTTP_BODY_BYTES_MAX;
-    http->secure = tls != NULL && (tls->ca_file != NULL || tn__http_has_certificate(tls));
     if (tls != NULL) {
         http->tls = *tls;
     }
     snprintf(http->endpoint, sizeof(http->endpoint), "%s", endpoint);
-    if (strncmp(endpoint, secure, strlen(secure)) == 0) {
-        endpoint += strlen(secure);
-        http->secure = true;
-    } else if (strncmp(endpoint, plain, strlen(plain)) == 0) {
-        endpoint += strlen(plain);
-        http->secure = false;
-    } else if (tn__address_is_unix(endpoint)) {
-        http->secure = strncmp(endpoint, "unixs", 5) == 0;
-    }
-    if (!http->secure && http->tls.login != NULL && http->tls.login->needs_tls) {
-        http->tls.login = NULL;
-    }
-    if (!tn__flag_parse_address(endpoint, false, &http->address, http->why)) {
+    if (!parse_endpoint(http, endpoint)) {
         return TN_ERROR_INVALID;
+    }
+    if (http->tls.login != NULL && !may_log_in(http, http->tls.login)) {
+        http->tls.login = NULL;
     }
     http->lines_size = TN_HTTP_LINE_BYTES_MAX;
     http->lines = malloc(http->lines_size);
@@ -185,7 +216,6 @@ static int send_request(struct tn__http *http, const char *method, const char *p
     body = body == NULL ? "" : body;
     size_t body_bytes = strlen(body);
     size_t copied_bytes = tn__smaller(body_bytes, BODY_COPIED_BYTES_MAX);
-    tn__password_warn(http, path);
     /* etcd 3.4 refuses a login that carries an expired token. */
     const char *token = strcmp(path, TN_HTTP_LOGIN_PATH) == 0 ? "" : tn__http_token(http);
     size_t size = strlen(path) + strlen(token) + copied_bytes + TN_FLAG_HOST_BYTES + 256;
@@ -196,7 +226,8 @@ static int send_request(struct tn__http *http, const char *method, const char *p
     bool bracketed = strchr(http->address.host, ':') != NULL;
     int length =
         snprintf(request, size,
-                 "%s %s HTTP/1.1\r\nHost: %s%s%s:%u\r\nUser-Agent: tenure\r\n%s%s%s"
+                 "%s %s HTTP/1.1\r\nHost: %s%s%s:%u\r\nUser-Agent: tenure\r\n"
+                 "Sec-Tenure-Client: 1\r\n%s%s%s"
                  "Content-Type: application/json\r\nContent-Length: %zu\r\n\r\n%.*s",
                  method, path, bracketed ? "[" : "", http->address.host, bracketed ? "]" : "",
                  http->address.port, *token == '\0' ? "" : "Authorization: ", token,

@@ -35,6 +35,13 @@ enum tn__http_tls_want {
     TN_TLS_FAILED,
 };
 
+/* Which connections without TLS get the password and the token of a login. */
+enum tn__http_plain_login {
+    TN_PLAIN_LOGIN_ANYWHERE,
+    TN_PLAIN_LOGIN_LOCAL, /* those that stay on this machine */
+    TN_PLAIN_LOGIN_NOWHERE,
+};
+
 /* A login by password, which all connections of a client share. A request that is answered with
  * status 401 had no effect. The connection then logs in, and sends that request once more.
  * A fresh token in the head of an answer replaces the present one. */
@@ -42,7 +49,7 @@ struct tn__http_login {
     /* The body of POST /v3/auth/authenticate, to be freed. NULL: there is no password. */
     char *(*make_request)(void *context);
     void *context;
-    bool needs_tls; /* a connection without TLS gets neither the password nor the token */
+    enum tn__http_plain_login without_tls;
     char token[TN_HTTP_TOKEN_BYTES_MAX + 1]; /* "": none yet */
 };
 
@@ -69,11 +76,12 @@ struct tn__http_tls {
     bool trusts_system;  /* also the system's authorities, in addition to `ca_file` */
     const char *certificate_file;
     const char *key_file;
-    struct tn__http_login *login;                  /* NULL: the client has no user */
-    struct tn__password_warning *password_warning; /* NULL: none is given */
+    struct tn__http_login *login; /* NULL: the client has no user */
+    bool has_secure_endpoint;     /* the user has written https:// or unixs:// before one */
     /* If set, the client derives its CAs and a certificate of root from this key (key_files.h). */
     const char *cluster_key_file;
-    /* The process is another program's: no prompt for a passphrase, and its core dumps stay on. */
+    /* The process is another program's: no prompt for a passphrase, its core dumps stay on, and
+     * its children close the connections. */
     bool is_in_library;
 };
 
@@ -152,9 +160,22 @@ void tn__http_wait_end(void);
 /* Wait until one of two descriptors is readable; -1 is none. False: `until` has come. */
 bool tn__http_await(int first, int second, tn_time until);
 
-/* Prepare an endpoint: "[http[s]://]HOST:PORT" or "unix[s]://PATH"; `tls` makes the first secure
- * without the scheme too (may be NULL). Errors: TN_ERROR_INVALID, TN_ERROR_NO_MEMORY. */
+/* Prepare an endpoint: "[http[s]://]HOST:PORT" or "unix[s]://PATH". `tls` may be NULL. Without a
+ * scheme, the endpoint has TLS if `tls` has a CA or a certificate. One on another machine also has
+ * it if `has_secure_endpoint`. Errors: TN_ERROR_INVALID, TN_ERROR_NO_MEMORY. */
 int tn__http_open(struct tn__http *http, const char *endpoint, const struct tn__http_tls *tls);
+
+/* Does the endpoint begin with https:// or unixs://? */
+bool tn__http_names_tls(const char *endpoint);
+
+/* Is the endpoint a unix socket, or on loopback? */
+bool tn__http_is_local(const struct tn__http *http);
+
+/* Has the client any setting for TLS? */
+static inline bool tn__http_expects_tls(const struct tn__http_tls *tls)
+{
+    return tls->ca_file != NULL || tn__http_has_certificate(tls) || tls->has_secure_endpoint;
+}
 
 /* Includes tn__http_release(). May be called again. */
 void tn__http_close(struct tn__http *http);

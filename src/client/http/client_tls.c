@@ -78,11 +78,15 @@ static bool attach_socket(SSL *session, int socket)
     return reader != NULL && writer != NULL;
 }
 
-static void enter_openssl(void)
+bool tn__http_tls_enter(struct tn__http *http)
 {
-    tn__openssl_enter();
+    if (!tn__openssl_try_enter()) {
+        (void)snprintf(http->why, sizeof(http->why), TN_TLS_IS_GONE);
+        return false;
+    }
     ERR_clear_error();
     errno = 0;
+    return true;
 }
 
 static bool prepare_session(struct tn__http *http, SSL *session, int socket)
@@ -110,7 +114,9 @@ bool tn__http_tls_begin(struct tn__connection *connection, struct tn__http *http
         return false;
     }
     connection->session = tn__tls_cache_session(cache, &connection->files_version);
-    enter_openssl();
+    if (!tn__http_tls_enter(http)) {
+        return false;
+    }
     bool is_prepared = prepare_session(http, connection->session, connection->socket);
     tn__openssl_leave();
     return is_prepared;
@@ -176,7 +182,7 @@ static const char *find_advice(const struct tn__http *http, const SSL *session)
         return http->tls.cluster_key_file != NULL
                    ? "does not use TLS. If that is a metrics port, name the client port. Else "
                      "restart that member with --derived-tls, or write http:// before the endpoint"
-                   : "does not use TLS: leave out https:// and --ca";
+                   : "does not use TLS: leave out https:// and --ca, or write http:// before it";
     default:
         return NULL;
     }
@@ -239,7 +245,9 @@ static enum tn__http_tls_want leave_openssl(struct tn__http *http, SSL *session,
 enum tn__http_tls_want tn__http_tls_greet(struct tn__connection *connection, struct tn__http *http)
 {
     SSL *session = connection->session;
-    enter_openssl();
+    if (!tn__http_tls_enter(http)) {
+        return TN_TLS_FAILED;
+    }
     return leave_openssl(http, session, SSL_connect(session), "no secure connection to");
 }
 
@@ -247,7 +255,9 @@ enum tn__http_tls_want tn__http_tls_read(struct tn__http *http, char *bytes, siz
                                          size_t *count)
 {
     SSL *session = http->connection->session;
-    enter_openssl();
+    if (!tn__http_tls_enter(http)) {
+        return TN_TLS_FAILED;
+    }
     return leave_openssl(http, session, SSL_read_ex(session, bytes, size, count),
                          "reading fails from");
 }
@@ -256,15 +266,16 @@ enum tn__http_tls_want tn__http_tls_write(struct tn__http *http, const char *byt
                                           size_t *count)
 {
     SSL *session = http->connection->session;
-    enter_openssl();
+    if (!tn__http_tls_enter(http)) {
+        return TN_TLS_FAILED;
+    }
     return leave_openssl(http, session, SSL_write_ex(session, bytes, length, count),
                          "writing fails to");
 }
 
 void tn__http_tls_end(struct tn__connection *connection)
 {
-    if (connection->session != NULL) {
-        tn__openssl_enter();
+    if (connection->session != NULL && tn__openssl_try_enter()) {
         SSL_shutdown(connection->session); /* sends the end of TLS if the socket takes it at once */
         SSL_free(connection->session);
         ERR_clear_error(); /* the thread may be the program's, which has its own use of OpenSSL */

@@ -25,4 +25,9 @@ enum tn__http_tls_want tn__http_tls_write(struct tn__http *http, const char *byt
 /* End the session of a connection, if there is one. */
 void tn__http_tls_end(struct tn__connection *connection);
 
+#define TN_TLS_IS_GONE "the process is exiting, and OpenSSL has shut down"
+
+/* tn__openssl_try_enter(), with an empty queue of errors. False: http->why has the reason. */
+bool tn__http_tls_enter(struct tn__http *http);
+
 #endif

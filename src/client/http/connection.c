@@ -12,6 +12,7 @@
 #include "client/http/client_tls.h"
 #include "client/http/client_wait.h"
 #include "common/os/clock.h"
+#include "common/os/fork.h"
 
 /* A quiet connection sends nothing. Keep-alives detect that its other end has gone, and keep it in
  * the tables of routers. */
@@ -71,7 +72,9 @@ static int begin_connect(struct tn__connection *connection, struct tn__http *htt
 {
     const struct tn__socket_address *address = &connection->route.address;
     int family = address->storage.ss_family;
-    connection->socket = socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    int type = SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK;
+    connection->socket =
+        http->tls.is_in_library ? tn__fork_open_socket(family, type) : socket(family, type, 0);
     if (connection->socket < 0) {
         return errno == EMFILE
                    ? tn__http_fail(http, TN_ERROR_NO_MEMORY, "too many open files: raise ulimit -n")

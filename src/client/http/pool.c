@@ -112,6 +112,7 @@ bool tn__pool_may_go_on(const struct tn__pool *pool, const struct tn__connection
     return !is_retired(pool, connection) && now < connection->worked_at + life;
 }
 
+/* At TN_TIME_NEVER all have expired. */
 static void sweep_endpoint(struct tn__pool *pool, struct tn__pool_endpoint *endpoint, tn_time now)
 {
     for (struct tn__connection **link = &endpoint->idle; *link != NULL;) {
@@ -138,7 +139,6 @@ static void sweep_endpoint(struct tn__pool *pool, struct tn__pool_endpoint *endp
 
 static void sweep(struct tn__pool *pool, tn_time now)
 {
-    pool->swept_at = now;
     for (struct tn__pool_endpoint *endpoint = pool->endpoints; endpoint != NULL;
          endpoint = endpoint->next) {
         sweep_endpoint(pool, endpoint, now);
@@ -152,6 +152,7 @@ tn_time tn__pool_lock(struct tn__pool *pool)
     uint64_t files_version = atomic_load(&pool->cache.version);
     if (now >= pool->swept_at + SWEEP_NS || files_version != pool->files_version) {
         pool->files_version = files_version;
+        pool->swept_at = now;
         sweep(pool, now);
     }
     return now;
@@ -163,6 +164,13 @@ void tn__pool_unlock(struct tn__pool *pool)
     pool->closing = NULL;
     pthread_mutex_unlock(&pool->mutex);
     close_all(closing);
+}
+
+void tn__pool_disconnect(struct tn__pool *pool)
+{
+    (void)tn__pool_lock(pool);
+    sweep(pool, TN_TIME_NEVER);
+    tn__pool_unlock(pool);
 }
 
 /* ---- Returns and faults ---------------------------------------------------------------------- */

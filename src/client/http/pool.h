@@ -42,6 +42,9 @@ struct tn__pool *tn__pool_open(void (*on_warning)(const char *text, void *data),
 /* No connection may be borrowed any more. NULL does nothing. */
 void tn__pool_close(struct tn__pool *pool);
 
+/* Close the idle and the parked connections. */
+void tn__pool_disconnect(struct tn__pool *pool);
+
 /* Get a connection to the endpoint of `http`. Errors: as tn__http_connect(). */
 int tn__pool_borrow(struct tn__http *http, tn_time deadline, struct tn__connection **connection);
 

@@ -2,14 +2,12 @@
 #define _GNU_SOURCE
 #include "client/http/tls_cache.h"
 
-#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
-#include <openssl/err.h>
 #include <openssl/ssl.h>
 
 #include "client/http/client_tls.h"
@@ -66,7 +64,12 @@ static bool configure(struct tn__http *http, SSL_CTX *context)
     if (tls->key_file != NULL &&
         (SSL_CTX_use_PrivateKey_file(context, tls->key_file, SSL_FILETYPE_PEM) != 1 ||
          SSL_CTX_check_private_key(context) != 1)) {
-        return tn__http_tls_fail(http, "--key cannot be used:", tls->key_file);
+        bool is_one =
+            tls->certificate_file != NULL && strcmp(tls->key_file, tls->certificate_file) == 0;
+        return tn__http_tls_fail(http,
+                                 is_one ? "give --key, because --cert has no usable key:"
+                                        : "--key cannot be used:",
+                                 tls->key_file);
     }
     return true;
 }
@@ -74,8 +77,9 @@ static bool configure(struct tn__http *http, SSL_CTX *context)
 /* NULL after a failure, which http->why explains. */
 static SSL_CTX *make_context(struct tn__http *http)
 {
-    ERR_clear_error();
-    errno = 0;
+    if (!tn__http_tls_enter(http)) {
+        return NULL;
+    }
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
     if (context == NULL) {
         tn__http_tls_fail(http, "TLS cannot be used at", http->endpoint);
@@ -83,13 +87,13 @@ static SSL_CTX *make_context(struct tn__http *http)
         SSL_CTX_free(context);
         context = NULL;
     }
+    tn__openssl_leave();
     return context;
 }
 
 static void free_context(void *context)
 {
-    if (context != NULL) {
-        tn__openssl_enter();
+    if (context != NULL && tn__openssl_try_enter()) {
         SSL_CTX_free(context);
         tn__openssl_leave();
     }
@@ -145,9 +149,7 @@ static bool load_changes(struct tn__tls_cache *cache, struct tn__http *http, tn_
                                    (was_refused && now < cache->refused_at + RETRY_NS))) {
         return true;
     }
-    tn__openssl_enter();
     SSL_CTX *context = make_context(http);
-    tn__openssl_leave();
     if (context == NULL) {
         cache->refused = stamps;
         cache->refused_at = now;
@@ -185,9 +187,11 @@ bool tn__tls_cache_refresh(struct tn__tls_cache *cache, struct tn__http *http, t
 void *tn__tls_cache_session(struct tn__tls_cache *cache, uint64_t *version)
 {
     pthread_mutex_lock(&cache->mutex);
-    tn__openssl_enter();
-    SSL *session = SSL_new(cache->context);
-    tn__openssl_leave();
+    SSL *session = NULL;
+    if (tn__openssl_try_enter()) {
+        session = SSL_new(cache->context);
+        tn__openssl_leave();
+    }
     *version = atomic_load(&cache->version);
     pthread_mutex_unlock(&cache->mutex);
     return session;

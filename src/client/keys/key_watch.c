@@ -198,6 +198,7 @@ static struct tn__watch_event read_range(struct tn__key_watch *watch,
         event.kind = TN_WATCH_GOT_OK;
         event.revision = tn__json_revision(answer);
         event.member = member_of(answer);
+        event.cluster = tn__json_cluster(answer);
         event.keys = is_search ? (int64_t)json_array_size(json_object_get(answer, "kvs"))
                                : tn__json_integer(answer, "count");
     }
@@ -224,8 +225,8 @@ static struct tn__watch_event read_revision(struct tn__key_watch *watch,
 {
     struct tn__watch_event event = read_range(watch, action);
     if (event.kind == TN_WATCH_GOT_OK) {
-        (void)share_read(watch,
-                         (struct tn__watch_read){watch->client.check_begun_at, event.revision});
+        (void)share_read(watch, (struct tn__watch_read){watch->client.check_begun_at,
+                                                        event.revision, event.cluster});
     }
     return event;
 }
@@ -263,6 +264,7 @@ static struct tn__watch_event event_of(const json_t *message)
         .kind = tn__json_flag(result, "created") ? TN_WATCH_GOT_CREATED : TN_WATCH_GOT_PROGRESS,
         .revision = tn__json_revision(result),
         .member = member_of(result),
+        .cluster = tn__json_cluster(result),
     };
     for (size_t i = 0; i < json_array_size(changes); i++) {
         const json_t *change = json_array_get(changes, i);
@@ -358,6 +360,12 @@ static bool find_result(struct tn__key_watch *watch, const struct tn__watch_acti
                        (long long)watch->client.reported, (long long)action->revision);
         *result = TN_KEY_WATCH_RESET;
         return true;
+    case TN_WATCH_DO_RESET_FOREIGN:
+        (void)snprintf(watch->why, sizeof(watch->why),
+                       "the store is now that of another cluster: it was restored or replaced, or "
+                       "the endpoints belong to different clusters");
+        *result = TN_KEY_WATCH_RESET;
+        return true;
     default:
         return false;
     }
@@ -407,19 +415,20 @@ static enum tn__key_watch_result run_actions(struct tn__key_watch *watch, json_t
     }
 }
 
-void tn__key_watch_start(struct tn__key_watch *watch, int64_t next, int64_t reported)
+void tn__key_watch_start(struct tn__key_watch *watch, int64_t next, int64_t reported,
+                         uint64_t cluster)
 {
     tn_assert(watch->node == NULL);
     watch->client = (struct tn__watch_client){.silence_ns = watch->silence_ns,
                                               .timeout_ns = watch->caller->timeout,
                                               .next = next,
-                                              .reported = reported};
+                                              .reported = reported,
+                                              .cluster = cluster};
     publish_contact(watch);
 }
 
-void tn__key_watch_start_after_list(struct tn__key_watch *watch, int64_t revision, tn_time begun_at)
+void tn__key_watch_listed(struct tn__key_watch *watch, tn_time begun_at)
 {
-    tn__key_watch_start(watch, revision + 1, revision);
     tn__watch_client_listed(&watch->client, begun_at);
     publish_contact(watch);
 }

@@ -38,13 +38,13 @@ enum tn__key_watch_result {
     TN_KEY_WATCH_STOPPED,     /* `end` has come, or the caller was woken */
 };
 
-/* Begin at the revision `next`; 0: with the next change. `reported` is a revision that the store
- * has reported, or 0. There must be no stream. This does not connect. */
-void tn__key_watch_start(struct tn__key_watch *watch, int64_t next, int64_t reported);
+/* Begin at the revision `next`; 0: with the next change. `reported` and `cluster` are from the
+ * header of one answer of the store, or 0. There must be no stream. This does not connect. */
+void tn__key_watch_start(struct tn__key_watch *watch, int64_t next, int64_t reported,
+                         uint64_t cluster);
 
-/* Begin after a list of the keys at `revision`, which a read from `begun_at` on has chosen. */
-void tn__key_watch_start_after_list(struct tn__key_watch *watch, int64_t revision,
-                                    tn_time begun_at);
+/* The user has listed the keys at the revision before `next`, by a read from `begun_at` on. */
+void tn__key_watch_listed(struct tn__key_watch *watch, tn_time begun_at);
 
 /* Wait for the next changes. The user releases `*message`, which may be NULL. The stream stays open
  * only after CHANGES. After each result but RESET, another read goes on where this one has ended.

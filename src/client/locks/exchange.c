@@ -48,8 +48,10 @@ static bool may_retry(const struct tn__exchange *exchange)
 
 void tn__exchange_refusal(struct tn__exchange *exchange)
 {
-    const struct tn__keeper *keeper = exchange->keeper;
+    struct tn__keeper *keeper = exchange->keeper;
     const json_t *error = exchange->answer.json;
+    (void)snprintf(keeper->refusal, sizeof(keeper->refusal), "%s",
+                   tn__refusal_code(exchange->answer.status, error));
     bool lacks_user =
         tn__reason_of(error) == TN_REFUSED_NO_USER && keeper->caller->tls.login == NULL;
     char explained[TN_CALL_MESSAGE_BYTES];

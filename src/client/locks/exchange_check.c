@@ -1,9 +1,9 @@
 /* The requests of the check for the other kind of lock: see exchange.h. */
-#include <errno.h>
 #include <string.h>
 
 #include "client/locks/exchange.h"
 #include "client/protocol/lock_words.h"
+#include "common/base/plain.h"
 
 /* Does this answer of /v1/who show a holder? An owner that has no client for the name may keep it
  * for itself, as with --want. */
@@ -27,15 +27,14 @@ static bool post(struct tn__exchange *exchange, const char *path, json_t *body)
 
 static bool try_plain_lock(struct tn__exchange *exchange)
 {
-    errno = 0;
+    if (!tn__is_utf8(exchange->keeper->name)) { /* no plain lock has such a name */
+        exchange->event.kind = TN_LOCK_GOT_REFUSED;
+        return false;
+    }
     json_t *body = json_pack("{s:s, s:s, s:o, s:I, s:I}", "name", exchange->keeper->name, "label",
                              TN_KIND_LABEL, "request_id", tn__exchange_request_id(exchange),
                              "ttl_ms", (json_int_t)(TN_KIND_TTL_NS / TN_MILLISECOND), "wait_ms",
                              (json_int_t)(exchange->action->wait_ns / TN_MILLISECOND));
-    if (body == NULL && errno != ENOMEM) { /* the name is not UTF-8, so no plain lock has it */
-        exchange->event.kind = TN_LOCK_GOT_REFUSED;
-        return false;
-    }
     return post(exchange, "/v1/acquire", body);
 }
 
@@ -57,11 +56,8 @@ static bool send_request(struct tn__exchange *exchange)
     case TN_LOCK_OP_CHECK_RELEASE:
         return tn__exchange_call(exchange, "/v1/release",
                                  json_pack("{s:s}", "holding", exchange->action->id));
-    case TN_LOCK_OP_CHECK_HOLDER: /* 0.4.0 does not know `ask` */
-        return tn__exchange_get(exchange, "/v1/who?ask=1&", NULL) &&
-               (exchange->answer.status != 400 || tn__exchange_get(exchange, "/v1/who?", NULL));
     default:
-        return tn__exchange_call(exchange, "/v1/status", NULL);
+        return tn__exchange_get(exchange, "/v1/who?ask=1&", NULL);
     }
 }
 
@@ -80,16 +76,38 @@ static struct tn__lock_words words_of(const json_t *json)
     return (struct tn__lock_words){"", tn__json_text(json, "error", flag)};
 }
 
+/* A failed login and a denied range have a `code` of etcd's API, with various statuses. The read of
+ * the queue is never optional, because the name is known to be in use. */
+static bool is_check_denied(const struct tn__exchange *exchange)
+{
+    int status = exchange->answer.status;
+    return status == 401 || status == 403 ||
+           (status == 400 && json_object_get(exchange->answer.json, "code") != NULL) ||
+           exchange->action->operation == TN_LOCK_OP_CHECK_QUEUE;
+}
+
+/* A token that is refused just after the login may pass at the next attempt. */
+static void report_denied_check(struct tn__exchange *exchange, bool is_object)
+{
+    const struct tn__keeper *keeper = exchange->keeper;
+    int status = exchange->answer.status;
+    bool may_pass = status == 401 && *tn__http_token(exchange->node) != '\0';
+    exchange->event.is_denied = true;
+    tn__exchange_fail(exchange, may_pass ? TN_LOCK_GOT_UNAVAILABLE : TN_LOCK_GOT_REFUSED,
+                      status == 403 ? "forbidden" : "unauthorized",
+                      "\"%s\" may have a holder %s --durable, and %.100s denies the check for one: "
+                      "%.300s",
+                      keeper->name, keeper->options.is_durable ? "without" : "with",
+                      exchange->node->endpoint,
+                      is_object ? tn__refusal_message(exchange->answer.json)
+                                : "a proxy must pass on the requests below /v1/");
+}
+
 void tn__exchange_check(struct tn__exchange *exchange)
 {
     struct tn__lock_event *event = &exchange->event;
     struct tn__http *node = exchange->node;
-    struct tn__http_login *login = node->tls.login;
-    /* A check is no reason to ask a person for a password. */
-    node->tls.login = tn__caller_has_password(exchange->keeper->caller) ? login : NULL;
     bool is_object = send_request(exchange);
-    node->tls.login = login;
-
     const json_t *json = exchange->answer.json;
     int status = exchange->answer.status;
     if (!is_object) {
@@ -99,8 +117,7 @@ void tn__exchange_check(struct tn__exchange *exchange)
         tn__exchange_fail(exchange, TN_LOCK_GOT_UNAVAILABLE, "", "%.100s: %.400s", node->endpoint,
                           tn__refusal_message(json));
     } else if (tn__lock_words_decode(words_of(json), exchange->action->operation, event)) {
-        event->text =
-            tn__json_flag(json, "restarting") ? "too many members have just started" : NULL;
+        event->text = NULL;
     } else if (status != 200) {
         event->kind = TN_LOCK_GOT_REFUSED;
     } else if (exchange->action->operation == TN_LOCK_OP_CHECK_QUEUE) {
@@ -111,7 +128,9 @@ void tn__exchange_check(struct tn__exchange *exchange)
         event->id = tn__json_text(json, "holding", "");
         event->token = shows_holder(json) ? (uint64_t)tn__json_number(json, "token", 0) : 0;
         event->is_check = json_object_get(json, "holder") != NULL && !shows_holder(json);
-        event->is_impossible = tn__json_number(json, "restart_wait_ms", 0) > 0;
+    }
+    if (event->kind == TN_LOCK_GOT_REFUSED && is_check_denied(exchange)) {
+        report_denied_check(exchange, is_object);
     }
     if (exchange->action->operation == TN_LOCK_OP_CHECK_STALL &&
         (event->kind == TN_LOCK_GOT_OK || event->kind == TN_LOCK_GOT_REFUSED) &&

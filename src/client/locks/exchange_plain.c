@@ -1,5 +1,4 @@
 /* The requests and the session of a plain lock (api.md): see exchange.h. */
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,6 +6,7 @@
 #include "client/locks/exchange.h"
 #include "client/locks/outer.h"
 #include "client/protocol/lock_words.h"
+#include "common/base/plain.h"
 
 static bool has_text(const struct tn__exchange *exchange, const char *field, const char *text)
 {
@@ -76,7 +76,7 @@ void tn__exchange_session_line(struct tn__exchange *exchange)
     }
 }
 
-/* NULL: a text is not UTF-8, or out of memory. */
+/* NULL: out of memory. */
 static json_t *acquire_body(const struct tn__exchange *exchange, bool is_session)
 {
     const struct tn__keeper_options *options = &exchange->keeper->options;
@@ -124,15 +124,16 @@ static void acquire(struct tn__exchange *exchange, bool is_session)
     if (!log_in_first(exchange)) {
         return;
     }
-    errno = 0;
-    json_t *body = acquire_body(exchange, is_session);
-    if (body == NULL && errno == ENOMEM) {
-        tn__exchange_fail(exchange, TN_LOCK_GOT_REFUSED, "memory", "out of memory");
-        return;
-    }
-    if (body == NULL) {
+    const struct tn__keeper_options *options = &exchange->keeper->options;
+    if ((options->label != NULL && !tn__is_utf8(options->label)) ||
+        (options->table != NULL && !tn__is_utf8(options->table))) {
         tn__exchange_fail(exchange, TN_LOCK_GOT_REFUSED, "usage",
                           "--label and --table must be UTF-8");
+        return;
+    }
+    json_t *body = acquire_body(exchange, is_session);
+    if (body == NULL) {
+        tn__exchange_fail(exchange, TN_LOCK_GOT_REFUSED, "memory", "out of memory");
         return;
     }
     bool is_answered =

@@ -23,17 +23,21 @@ struct tn__keeper_options {
     uint64_t priority;
     bool has_priority;
     bool is_durable;
-    bool limits_tries; /* see lock_client.h */
+    bool limits_tries;   /* see lock_client.h */
+    bool until_deadline; /* likewise */
     struct tn__durable_mode mode;
 };
 
-/* Calls to the program that owns the keeper. All but the first may be NULL. */
+/* Calls to the program that owns the keeper. A wait needs the first. The others may be NULL. */
 struct tn__keeper_hooks {
     bool (*is_cancelled)(void *context); /* then `wake` is readable, too */
     void (*on_action)(void *context);    /* the client has chosen an action, and `why` is set */
     void (*on_phase)(void *context);     /* the requests of a phase begin */
     void (*on_phase_end)(void *context);
     void (*on_long_wait)(void *context); /* `advise_at` has come */
+    /* For a release while another thread polls the session. The keeper calls this once, when the
+     * session is readable or absent. It must return when that thread has left its poll. */
+    void (*await_listener)(void *context);
     void *context;
 };
 
@@ -54,7 +58,8 @@ struct tn__keeper {
     struct tn__lock_endpoints known;     /* what the caller has of them */
     bool has_random;                     /* the client's ids are unique */
     bool has_checked_ttl;
-    bool is_refused; /* the last request of the wait has met a final refusal */
+    bool is_refused;                   /* the last request of the wait has met a final refusal */
+    char refusal[TN_LOCK_ERROR_BYTES]; /* the API's name of the last refusal */
     struct tn__http stream;
     struct tn__route stream_route;           /* of the last stream, even if that is closed */
     struct tn__http *calls;                  /* the endpoint that has the lock */
@@ -87,6 +92,9 @@ bool tn__keeper_is_blocked_by_data(const struct tn__keeper *keeper);
  * call again at the latest. */
 tn_time tn__keeper_tend(struct tn__keeper *keeper, int wake);
 
+/* Return the connections for requests to the pool, unless the client deals with a fault. */
+void tn__keeper_return_connections(struct tn__keeper *keeper);
+
 /* Sleep until a time, news of the server, or `wake` is readable. */
 void tn__keeper_sleep(const struct tn__keeper *keeper, int wake, tn_time until);
 
@@ -95,6 +103,9 @@ tn_time tn__keeper_term_at(const struct tn__keeper *keeper);
 
 /* Release the lock, also if it has moved: call it when nothing uses it any more. */
 void tn__keeper_release(struct tn__keeper *keeper);
+
+/* Ask the member that has granted a plain lock for the lease time of its table. 0: no answer. */
+tn_time tn__keeper_fetch_lease_time(const struct tn__keeper *keeper, tn_time deadline);
 
 /* Why a lock could not be kept. This may ask the current endpoint. */
 struct tn__keeper_fault {

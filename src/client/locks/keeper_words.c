@@ -31,6 +31,9 @@ static const struct {
     [TN_LOCK_WHY_NO_HOLDER] = {"timeout", NAME, NULL},
     [TN_LOCK_WHY_OTHER_KIND] = {"timeout", NAME, "is locked by another client"},
     [TN_LOCK_WHY_NO_CHECK] = {"timeout", NAME, NULL},
+    [TN_LOCK_WHY_RESTART_WAIT] = {"timeout", NAME,
+                                  "could not be locked in time. Members that have just started "
+                                  "do not vote for one lease time"},
     [TN_LOCK_WHY_DEADLOCK] = {"held", NAME,
                               "is locked already by the command that this one runs under, and "
                               "stays so until this one has ended"},
@@ -172,9 +175,12 @@ void tn__keeper_report(struct tn__keeper *keeper)
     if ((warnings & TN_LOCK_WARN_FOREIGN_KEY) != 0) {
         struct tn__json_bytes key = tn__json_decode(first_blocker(keeper), "key");
         tn__caller_warn(keeper->caller,
-                        "the key \"%.1200s\" is no lock, but blocks \"%s\" as each key below "
+                        "the key \"%.1200s\" is no lock%s, but blocks \"%s\" as each key below "
                         "it does: move that key, or give the lock another name",
-                        key.at == NULL ? "" : key.at, keeper->name);
+                        key.at == NULL ? "" : key.at,
+                        tn__json_integer(first_blocker(keeper), "lease") != 0 ? " of this name"
+                                                                              : "",
+                        keeper->name);
         free(key.at);
     }
     if ((warnings & TN_LOCK_WARN_TWO_KINDS) != 0) {
@@ -187,22 +193,22 @@ void tn__keeper_report(struct tn__keeper *keeper)
     }
     if ((warnings & TN_LOCK_WARN_UNCHECKED) != 0) {
         tn__caller_warn(keeper->caller,
-                        "\"%s\" is locked, but may also have a holder %s --durable: the "
-                        "check for one got no answer (%s)",
-                        keeper->name, client->options.is_durable ? "without" : "with",
-                        client->options.is_durable ? "too many members have just started"
-                                                   : "the store is stalled");
+                        "\"%s\" is locked, but may also have a holder with --durable: the "
+                        "check for one got no answer (the store is stalled)",
+                        keeper->name);
+    }
+    if ((warnings & TN_LOCK_WARN_RESTART_WAIT) != 0) {
+        tn__caller_warn(keeper->caller,
+                        "\"%s\" waits for the end of the members' restart wait, which lasts one "
+                        "lease time",
+                        keeper->name);
     }
 }
 
-/* The lease time of the lock's table. 0: the member has not stated it in time. */
-static tn_time fetch_lease_time(const struct tn__keeper *keeper)
+tn_time tn__keeper_fetch_lease_time(const struct tn__keeper *keeper, tn_time deadline)
 {
     struct tn__call_answer answer;
-    tn_time now = tn__clock_now();
-    tn_time usable = tn__larger(tn__keeper_term_at(keeper), now) - now;
-    (void)tn__call_endpoint(keeper->calls, "GET", "/v1/status", NULL,
-                            now + tn__smaller(usable / 4, TN_SECOND), &answer);
+    (void)tn__call_endpoint(keeper->calls, "GET", "/v1/status", NULL, deadline, &answer);
     const json_t *tables = json_object_get(answer.json, "tables");
     tn_time lease_ns = 0;
     for (size_t i = 0; i < json_array_size(tables); i++) {
@@ -219,10 +225,13 @@ static tn_time fetch_lease_time(const struct tn__keeper *keeper)
 void tn__keeper_warn_of_long_ttl(const struct tn__keeper *keeper)
 {
     const struct tn__lock_client *client = &keeper->client;
-    if (client->options.is_durable || keeper->options.ttl_ns == 0) {
+    if (client->options.is_durable || keeper->detached || keeper->options.ttl_ns == 0) {
         return;
     }
-    tn_time lease_ns = fetch_lease_time(keeper);
+    tn_time now = tn__clock_now();
+    tn_time usable = tn__larger(tn__keeper_term_at(keeper), now) - now;
+    tn_time lease_ns =
+        tn__keeper_fetch_lease_time(keeper, now + tn__smaller(usable / 4, TN_SECOND));
     if (client->lease_ns <= (lease_ns != 0 ? lease_ns : 2 * client->session.usual_ns)) {
         return;
     }
@@ -231,10 +240,9 @@ void tn__keeper_warn_of_long_ttl(const struct tn__keeper *keeper)
         tn__flag_print_duration(lease, sizeof(lease), lease_ns);
     }
     tn__caller_warn(keeper->caller,
-                    "--ttl is longer than the lease time of %s. If %s, the lock \"%s\" "
+                    "--ttl is longer than the lease time of %s. If renewals fail, the lock \"%s\" "
                     "ends within that lease time. To keep it for the whole TTL, use --durable",
-                    lease, keeper->detached ? "its member stops or fails" : "renewals fail",
-                    keeper->name);
+                    lease, keeper->name);
 }
 
 /* The client has asked for an adoption, but knows no other member. */

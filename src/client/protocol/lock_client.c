@@ -237,6 +237,23 @@ tn_time tn__lock_client_term_at(const struct tn__lock_client *client)
     return client->deadline - tn__smaller(client->deadline, client->margin);
 }
 
+tn_time tn__lock_client_held_until(const struct tn__lock_client *client)
+{
+    return client->options.until_deadline ? client->deadline : tn__lock_client_term_at(client);
+}
+
+tn_time tn__lock_renewal_end(const struct tn__lock_client *client)
+{
+    tn_time term_at = tn__lock_client_term_at(client);
+    return client->now < term_at ? term_at : tn__lock_client_held_until(client);
+}
+
+bool tn__lock_client_needs_connections(const struct tn__lock_client *client)
+{
+    return client->state == TN_GRANT_LOCKED &&
+           (client->session.must_follow || client->session.link == TN_HOME_IS_LATE);
+}
+
 struct tn__lock_claim tn__lock_client_claim(const struct tn__lock_client *client)
 {
     const struct tn__lock_session *session = &client->session;

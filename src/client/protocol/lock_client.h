@@ -64,6 +64,7 @@ struct tn__lock_client_options {
     bool is_durable;
     bool is_detached;       /* the lock is to outlive the program, without renewals */
     bool limits_tries;      /* a try ends after `timeout_ns`, even at a healthy member */
+    bool until_deadline;    /* the lock is held and renewed during its margin, too */
     bool has_outer;         /* the program runs under a lock of this name */
     bool has_durable_outer; /* and that is a durable one */
 };
@@ -138,6 +139,7 @@ struct tn__lock_durable {
     tn_time watched_at;
     enum tn__lock_why loss;                    /* what the last refresh has found */
     tn__lock_done *done;                       /* of a refresh */
+    tn_time former_deadline;                   /* before the refresh whose key is being read */
     tn_time slow_until;                        /* a lease time after the last slow renewal */
     uint32_t late_count;                       /* outstanding renewals of a holder */
     uint32_t late_endpoints[TN_LOCK_LATE_MAX]; /* of these, the oldest first */
@@ -158,7 +160,6 @@ struct tn__lock_check {
 struct tn__lock_turns {
     bool is_joining; /* a plain client waits in the queue of the durable lock */
     bool cannot_join;
-    bool reads_early; /* a waiter has found no owner, and reads the keys after its next probe */
     uint32_t pauses_count;
     uint32_t timeouts_count; /* of a plain client at the head of the queue */
     int64_t former_lease;    /* to be revoked once the client has a new key; 0: there is none */
@@ -240,6 +241,12 @@ void tn__lock_client_check(const struct tn__lock_client *client);
 
 /* When what runs under the lock has to begin to end. */
 tn_time tn__lock_client_term_at(const struct tn__lock_client *client);
+
+/* When the renewals end: at that time, or with `until_deadline` at the deadline. */
+tn_time tn__lock_client_held_until(const struct tn__lock_client *client);
+
+/* Does a holder deal with a fault? It may then return to a connection that it has used. */
+bool tn__lock_client_needs_connections(const struct tn__lock_client *client);
 
 /* What another process needs to release the lock or the wait of a client that was killed. */
 struct tn__lock_claim {

@@ -3,6 +3,7 @@
  *   plain lock     KEYS -- no answer --> STALL, at the next endpoint -- no answer --> KEYS
  *     nested       KEYS -- in use --> QUEUE: is the outer lock the only holder?
  *   durable lock   QUERY -- not free --> ACQUIRE -- held --> HOLDER --> ACQUIRE, waiting --> QUERY
+ *                  QUERY -- the members are in their restart wait --> QUERY
  *
  * The lock is held during the check. So a request gets half of the lock's time at most, and the
  * lock is renewed between two requests. */
@@ -11,7 +12,8 @@
 /* The timeout of a request doubles after each round of endpoints without an answer. */
 #define CHECK_TIMEOUT_NS TN_SECOND
 #define CHECK_DOUBLINGS_MAX 3U
-#define CHECK_REQUEST_NS_MIN (50 * TN_MILLISECOND) /* from one request to the next */
+#define CHECK_REQUEST_NS_MIN (50 * TN_MILLISECOND)    /* from one request to the next */
+#define CHECK_RESTART_PAUSE_NS (200 * TN_MILLISECOND) /* the same during the restart wait */
 
 /* A plain client keeps its lock at least so long without an answer. */
 #define CHECK_SILENCE_NS (5 * TN_SECOND)
@@ -36,14 +38,21 @@ static struct tn__lock_action *call_for_check(struct tn__lock_client *client,
 
 /* ---- Steps ----------------------------------------------------------------------------------- */
 
-/* A try has no limit of its own, and ends only if no endpoint answers. */
+static bool has_limited_tries(const struct tn__lock_client *client)
+{
+    return client->options.limits_tries || client->options.is_detached;
+}
+
+/* A try ends only if no endpoint answers. If it has a limit, a restart wait ends it, too. */
 static bool is_check_overdue(const struct tn__lock_client *client)
 {
     const struct tn__lock_check *check = &client->check;
     if (client->wait.until != TN_LOCK_ONCE) {
         return client->now >= client->wait.until;
     }
-    return check->silent_rounds > 0 && client->now >= check->heard_at + client->options.timeout_ns;
+    bool is_restarting = check->failure.why == TN_LOCK_WHY_RESTART_WAIT;
+    return (is_restarting ? has_limited_tries(client) : check->silent_rounds > 0) &&
+           client->now >= check->heard_at + client->options.timeout_ns;
 }
 
 /* Even the longest timeout has brought no answer. A client of another member may get one. */
@@ -96,6 +105,9 @@ static void take_kind_answer(struct tn__lock_client *client, enum tn__kind_answe
         tn__lock_hold_begin(client);
     } else if (check->step == TN_KIND_GIVE_WAY) {
         tn__lock_give_way(client);
+    } else if (check->step == TN_KIND_FAIL) {
+        client->reason = check->failure;
+        tn__lock_release(client, tn__lock_withdraw);
     } else if (is_check_overdue(client)) {
         fail_kind_check(client);
     } else if (blocks_other_clients(client)) {
@@ -107,16 +119,6 @@ static void take_kind_answer(struct tn__lock_client *client, enum tn__kind_answe
 
 /* ---- No answer (Y6) -------------------------------------------------------------------------- */
 
-static void on_check_excuse(struct tn__lock_client *client, const struct tn__lock_event *event)
-{
-    take_kind_answer(client, event->is_impossible ? TN_KIND_IMPOSSIBLE : TN_KIND_NO_ANSWER, 0);
-}
-
-static void ask_check_excuse(struct tn__lock_client *client)
-{
-    call_for_check(client, TN_LOCK_OP_CHECK_STATUS, on_check_excuse);
-}
-
 /* The read of another member counts like that of the client's own. */
 static void on_other_members(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
@@ -125,7 +127,11 @@ static void on_other_members(struct tn__lock_client *client, const struct tn__lo
         client->check.rule.has_met = true; /* only the queue shows whose keys these are */
         is_read = false;
     }
-    (is_read ? on_durable_keys : on_check_excuse)(client, event);
+    if (is_read) {
+        on_durable_keys(client, event);
+    } else {
+        take_kind_answer(client, event->is_impossible ? TN_KIND_IMPOSSIBLE : TN_KIND_NO_ANSWER, 0);
+    }
 }
 
 static void ask_other_members(struct tn__lock_client *client)
@@ -133,16 +139,11 @@ static void ask_other_members(struct tn__lock_client *client)
     call_for_check(client, TN_LOCK_OP_CHECK_STALL, on_other_members);
 }
 
-/* A member without queries knows only its own restart wait, so all endpoints are tried first. */
 static void on_check_pause(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
     (void)event;
-    const struct tn__lock_check *check = &client->check;
-    bool lacks_query = client->last_call.operation == TN_LOCK_OP_CHECK_ACQUIRE;
     if (!client->options.is_durable && client->lease == 0) { /* else they would find its own key */
         tn__lock_refresh(client, ask_other_members);
-    } else if (!check->rule.has_met && lacks_query && check->silent_rounds > 0) {
-        tn__lock_refresh(client, ask_check_excuse);
     } else {
         take_kind_answer(client, TN_KIND_NO_ANSWER, 0);
     }
@@ -152,11 +153,12 @@ static void on_check_failure(struct tn__lock_client *client, const struct tn__lo
 {
     struct tn__lock_check *check = &client->check;
     if (event->kind == TN_LOCK_GOT_REFUSED) {
-        take_kind_answer(client, TN_KIND_NOT_OFFERED, 0);
+        tn__lock_fill_reason(client, &check->failure, TN_LOCK_WHY_REFUSED, event);
+        take_kind_answer(client, event->is_denied ? TN_KIND_DENIED : TN_KIND_NOT_OFFERED, 0);
         return;
     }
     if (check->step == TN_KIND_ASK) { /* a wait in the queue may end without a fault */
-        if (event->kind != TN_LOCK_GOT_TIMEOUT || check->failure.why == TN_LOCK_WHY_NONE) {
+        if (event->kind != TN_LOCK_GOT_TIMEOUT || check->failure.why != TN_LOCK_WHY_NO_CHECK) {
             tn__lock_fill_reason(client, &check->failure, TN_LOCK_WHY_NO_CHECK, event);
         }
         client->action.disconnects |= 1U << check->endpoint;
@@ -198,11 +200,28 @@ static void on_check_acquired(struct tn__lock_client *client, const struct tn__l
     }
 }
 
+/* A plain lock from before the restart may still be in use. */
+static void await_restart_end(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    struct tn__lock_check *check = &client->check;
+    if (check->failure.why != TN_LOCK_WHY_RESTART_WAIT) {
+        client->action.warnings |= TN_LOCK_WARN_RESTART_WAIT;
+        tn__lock_fill_reason(client, &check->failure, TN_LOCK_WHY_RESTART_WAIT, event);
+    }
+    if (!has_limited_tries(client)) {
+        check->heard_at = client->now;
+    }
+    check->asked = check->silent_rounds = 0;
+    client->action.disconnects &= ~(1U << check->endpoint); /* the member is sound */
+    tn_time next = client->called_at + CHECK_RESTART_PAUSE_NS;
+    tn__lock_sleep(client, tn__smaller(next, client->last_call.deadline), on_check_pause);
+}
+
 static void on_lease_query(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
     struct tn__kind_check *rule = &client->check.rule;
-    if (event->is_impossible && !rule->has_met) {
-        take_kind_answer(client, TN_KIND_IMPOSSIBLE, 0);
+    if (event->is_impossible) {
+        await_restart_end(client, event);
     } else if (event->is_in_use || event->kind == TN_LOCK_GOT_REFUSED) {
         rule->has_met |= event->is_in_use;
         call_for_check(client, TN_LOCK_OP_CHECK_ACQUIRE, on_check_acquired);

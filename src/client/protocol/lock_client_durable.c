@@ -39,6 +39,10 @@ static void take_lease_ttl(struct tn__lock_client *client, const struct tn__lock
 
 static void on_own_key(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
+    /* A client without the right to read its key would never notice a forced unlock. */
+    if (event->kind == TN_LOCK_GOT_REFUSED) {
+        client->deadline = client->durable.former_deadline;
+    }
     if (event->kind != TN_LOCK_GOT_OK) {
         client->durable.done(client, tn__lock_note_failure(client, event));
         return;
@@ -53,6 +57,7 @@ static void on_own_key(struct tn__lock_client *client, const struct tn__lock_eve
 static void take_refreshed_lease(struct tn__lock_client *client, const struct tn__lock_event *event,
                                  tn_time read_deadline)
 {
+    client->durable.former_deadline = client->deadline;
     take_lease_ttl(client, event);
     client->durable.late_count = 0;
     if (client->phase != TN_LOCK_PHASE_WAITING) {
@@ -92,7 +97,7 @@ static void on_late_refresh(struct tn__lock_client *client, const struct tn__loc
     client->options.endpoints->current = client->home = client->last_call.endpoint;
     client->renewal.begun_at = event->sent;
     take_refreshed_lease(client, event,
-                         client->now + tn__lock_left(client, tn__lock_client_term_at(client)) / 2);
+                         client->now + tn__lock_left(client, tn__lock_renewal_end(client)) / 2);
 }
 
 static void on_lease_refreshed(struct tn__lock_client *client, const struct tn__lock_event *event)
@@ -239,7 +244,7 @@ static void wait_for_blockers(struct tn__lock_client *client, const struct tn__l
         return;
     }
     durable->horizon = queue->keys[durable->turn.horizon].token;
-    if (!durable->has_warned && !queue->keys[durable->turn.blocker].has_lease) {
+    if (!durable->has_warned && is_foreign) {
         durable->has_warned = true;
         client->action.warnings |= TN_LOCK_WARN_FOREIGN_KEY;
     }

@@ -52,7 +52,7 @@ static bool ends_only_id(const struct tn__lock_client *client, const struct tn__
     return (event->kind == TN_LOCK_GOT_ENDING || event->kind == TN_LOCK_GOT_LOST) &&
            (event->why == TN_LOCK_WHY_STOPPING || event->why == TN_LOCK_WHY_EXPIRED) &&
            client->session.is_adoptable && client->state == TN_GRANT_LOCKED &&
-           client->now < tn__lock_client_term_at(client);
+           client->now < tn__lock_renewal_end(client);
 }
 
 /* The client follows, which opens a new session. */
@@ -105,8 +105,9 @@ static void rate_granted_time(struct tn__lock_session *session, const struct tn_
 static void take_followed_lock(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
     struct tn__lock_session *session = &client->session;
-    /* After the old time this may be a new lock, and another client may have held it. */
-    if (client->now < client->deadline || event->token == client->token) {
+    /* After the old time this may be a new lock, and another client may have held it. Only an
+     * equal fencing token rules that out, and members without a data directory give none. */
+    if (client->now < client->deadline || (event->token != 0 && event->token == client->token)) {
         client->deadline = tn__larger(client->deadline, session->sent + event->valid_ns);
     } else if (client->phase != TN_LOCK_PHASE_RELEASING) {
         end_grant(client, TN_GRANT_ENDING, TN_LOCK_WHY_EXPIRED, NULL);
@@ -183,7 +184,7 @@ static void allow_time_for_votes(struct tn__lock_client *client)
 {
     struct tn__lock_session *session = &client->session;
     tn_time trip_ns = tn__larger(session->usual_ns / 50, client->now - session->sent);
-    tn_time end = tn__smaller(client->now + trip_ns / 2 * 5, tn__lock_client_term_at(client));
+    tn_time end = tn__smaller(client->now + trip_ns / 2 * 5, tn__lock_renewal_end(client));
     session->end = tn__larger(session->end, end);
 }
 
@@ -269,7 +270,7 @@ static void after_holder_follow(struct tn__lock_client *client, enum tn__lock_ou
         look_for_late_renewal(client);
     } else if (may_return_home(client) && session->silence_ns != 0 && !session->has_moved) {
         client->asked |= 1U << client->options.endpoints->current;
-        renew_at_home(client, tn__lock_left(client, tn__lock_client_term_at(client)) / 2);
+        renew_at_home(client, tn__lock_left(client, tn__lock_renewal_end(client)) / 2);
     } else {
         end_lock_renewal(client, outcome == TN_LOCK_SUCCEEDED);
     }
@@ -356,7 +357,7 @@ static void request_adoption(struct tn__lock_client *client, tn_time timeout_ns)
 {
     const struct tn__lock_session *session = &client->session;
     tn_time tenth = session->usual_ns / 10;
-    tn_time left = tn__lock_left(client, tn__lock_client_term_at(client));
+    tn_time left = tn__lock_left(client, tn__lock_renewal_end(client));
     tn_time connection_ns = tn__larger(2 * session->trip_ns, 4 * session->renewal_ns);
     bool may_be_balanced = client->options.endpoints->count == 1;
     tn_time answer_ns = tn__larger(may_be_balanced ? tenth / 4 : tenth,
@@ -421,7 +422,7 @@ static void renew_lock(struct tn__lock_client *client, tn_time timeout_ns, tn__l
  * attempt so gets more than an eighth of the lease time, which a distant member needs. */
 static bool renew_lock_if_due(struct tn__lock_client *client, tn__lock_step *then)
 {
-    tn_time left = tn__lock_left(client, tn__lock_client_term_at(client));
+    tn_time left = tn__lock_left(client, tn__lock_renewal_end(client));
     bool is_due =
         client->state == TN_GRANT_LOCKED && client->now >= client->renewal.due && left > 0;
     if (is_due) {
@@ -461,7 +462,7 @@ static tn_time holder_key_due(const struct tn__lock_client *client)
 static void hold_lock(struct tn__lock_client *client)
 {
     bool renews = client->state == TN_GRANT_LOCKED && !client->options.is_detached &&
-                  tn__larger(client->now, client->renewal.due) < tn__lock_client_term_at(client);
+                  tn__larger(client->now, client->renewal.due) < tn__lock_client_held_until(client);
     client->phase = TN_LOCK_PHASE_HOLDING;
     tn_time due = tn__smaller(client->renewal.due, holder_key_due(client));
     tn__lock_listen(client, renews ? due : TN_TIME_NEVER, on_holder_event);
@@ -484,7 +485,7 @@ static bool adopts_at_once(const struct tn__lock_client *client)
 static void plan_lock_renewal(struct tn__lock_client *client)
 {
     tn_time begun_at = client->renewal.begun_at;
-    tn_time term_at = tn__lock_client_term_at(client);
+    tn_time term_at = tn__lock_renewal_end(client);
     tn_time left = term_at - tn__smaller(begun_at, term_at);
     bool is_urgent =
         client->reason.why != TN_LOCK_WHY_NONE || term_at < client->now + client->margin / 2 * 3;

@@ -129,13 +129,8 @@ void tn__lock_follow(struct tn__lock_client *client, tn_time deadline, tn_time e
 /* The check has found the other kind. */
 tn__lock_step tn__lock_give_way;
 
-bool tn__lock_may_join(const struct tn__lock_client *client);
-
 /* A plain client has released its lock, and waits for it again after a random pause. */
 tn__lock_step tn__lock_pause_turn;
-
-/* A waiter has found a key, and has released its wait. */
-tn__lock_handler tn__lock_join_early;
 
 /* The longest wait of the next attempt. */
 tn_time tn__lock_turn_span(const struct tn__lock_client *client);
@@ -159,5 +154,8 @@ tn__lock_step tn__lock_withdraw;
 
 /* The same for the wait of a killed client. No user waits for that, so it has more time. */
 tn__lock_step tn__lock_withdraw_claim;
+
+/* By when a renewal must succeed: before the margin, and within it before the lock ends. */
+tn_time tn__lock_renewal_end(const struct tn__lock_client *client);
 
 #endif

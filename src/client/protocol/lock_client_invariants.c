@@ -26,7 +26,7 @@ static void check_client_action(const struct tn__lock_client *client)
     if (action->kind == TN_LOCK_DO_HOLD) {
         tn_assert(client->phase == TN_LOCK_PHASE_HOLDING && action->listens);
         tn_assert(action->deadline == TN_TIME_NEVER ||
-                  action->deadline < tn__lock_client_term_at(client));
+                  action->deadline < tn__lock_client_held_until(client));
     } else if (client->phase == TN_LOCK_PHASE_HOLDING) {
         tn_assert(action->deadline <= tn__larger(client->now, client->deadline));
     } else {

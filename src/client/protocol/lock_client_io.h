@@ -64,7 +64,6 @@ enum tn__lock_operation {
     TN_LOCK_OP_CHECK_ACQUIRE, /* for TN_KIND_TTL_NS, with `wait_ns`: id */
     TN_LOCK_OP_CHECK_RELEASE, /* `id` */
     TN_LOCK_OP_CHECK_HOLDER,  /* is_check; token, or 0 if it is unknown */
-    TN_LOCK_OP_CHECK_STATUS,  /* is_impossible */
 };
 
 enum tn__lock_action_kind {
@@ -76,9 +75,10 @@ enum tn__lock_action_kind {
 
 enum tn__lock_warning {
     TN_LOCK_WARN_RETRY = 1,       /* no endpoint serves, for the client's `reason` */
-    TN_LOCK_WARN_FOREIGN_KEY = 2, /* the first blocker has no lease, so it never expires */
+    TN_LOCK_WARN_FOREIGN_KEY = 2, /* the first blocker is no key of this lock */
     TN_LOCK_WARN_TWO_KINDS = 4,
-    TN_LOCK_WARN_UNCHECKED = 8, /* the members have reported that no check is possible */
+    TN_LOCK_WARN_UNCHECKED = 8,     /* a plain lock is used although the store is stalled */
+    TN_LOCK_WARN_RESTART_WAIT = 16, /* a durable lock waits for its end */
 };
 
 /* The host first warns and closes. Exactly one event ends the action. */
@@ -123,9 +123,10 @@ enum tn__lock_why {
     TN_LOCK_WHY_HELD_ALL_TIME, /* the limit of the wait has passed, and the lock has a holder */
     TN_LOCK_WHY_NO_HOLDER,     /* the same, but no holder is known */
     TN_LOCK_WHY_OTHER_KIND,
-    TN_LOCK_WHY_NO_CHECK, /* the check for the other kind got no answer, as `text` describes */
-    TN_LOCK_WHY_DEADLOCK, /* the program runs under this lock */
-    TN_LOCK_WHY_SHARED,   /* it runs under a durable lock of this name, which has other holders */
+    TN_LOCK_WHY_NO_CHECK,     /* the check for the other kind got no answer, as `text` describes */
+    TN_LOCK_WHY_RESTART_WAIT, /* the members can't make that check yet */
+    TN_LOCK_WHY_DEADLOCK,     /* the program runs under this lock */
+    TN_LOCK_WHY_SHARED, /* it runs under a durable lock of this name, which has other holders */
     TN_LOCK_WHY_OTHER_LIMIT,
     TN_LOCK_WHY_PLACE_LOST, /* the waiter's key or lease is gone */
     TN_LOCK_WHY_MARGIN,     /* the margin leaves no time to use the lock */
@@ -182,7 +183,6 @@ enum tn__lock_event_kind {
 
 struct tn__lock_key {
     int64_t token;
-    bool has_lease;
     bool is_outer; /* the program runs under this key's lock */
 };
 
@@ -216,7 +216,8 @@ struct tn__lock_event {
     bool is_adoptable;
     bool is_in_use;
     bool is_check;      /* the plain lock is that of another check */
-    bool is_impossible; /* see TN_KIND_IMPOSSIBLE */
+    bool is_impossible; /* the store is stalled, or the members are in their restart wait */
+    bool is_denied;     /* REFUSED: see TN_KIND_DENIED */
     bool is_outer;      /* the program runs under the plain lock of this name */
     bool is_tenured;
     struct tn__lock_queue queue;

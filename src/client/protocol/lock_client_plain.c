@@ -130,34 +130,6 @@ static tn_time session_overdue_at(const struct tn__lock_session *session)
     return tn__smaller(session->end, session->heard_at + SESSION_SILENCE_NS);
 }
 
-static void on_keys_while_waiting(struct tn__lock_client *client,
-                                  const struct tn__lock_event *event)
-{
-    const struct tn__lock_session *session = &client->session;
-    if (event->is_of_stream) {
-        on_waiter_event(client, event);
-    } else if (!event->is_in_use) {
-        await_session(client);
-    } else {
-        struct tn__lock_action *release = tn__lock_call(
-            client, TN_LOCK_OP_RELEASE, client->now + session->probe_ns, tn__lock_join_early);
-        tn__lock_copy_id(release->id, session->waits[session->waits_count - 1]);
-    }
-}
-
-/* Durable locks are granted during the restart wait, and would pass this waiter (Y7). */
-static void after_sound_probe(struct tn__lock_client *client)
-{
-    if (client->turns.reads_early && client->session.is_queued) {
-        client->turns.reads_early = false;
-        tn__lock_call(client, TN_LOCK_OP_CHECK_KEYS, client->now + client->session.probe_ns,
-                      on_keys_while_waiting)
-            ->listens = true;
-    } else {
-        await_session(client);
-    }
-}
-
 static void on_majority_probe(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
     uint32_t endpoint = client->last_call.endpoint;
@@ -165,7 +137,7 @@ static void on_majority_probe(struct tn__lock_client *client, const struct tn__l
         on_waiter_event(client, event);
     } else if (event->kind == TN_LOCK_GOT_OK && endpoint == client->options.endpoints->current) {
         tn__lock_wait_reset(client);
-        after_sound_probe(client);
+        await_session(client);
     } else if (event->kind == TN_LOCK_GOT_OK) {
         tn__lock_wait_move(client, endpoint);
     } else if (client->now + TN_LOCK_HEALTH_NS < session_overdue_at(&client->session) &&
@@ -184,7 +156,7 @@ static void on_wait_id_probe(struct tn__lock_client *client, const struct tn__lo
         /* OK: the lock is granted, and the session has not shown it. */
         tn__lock_wait_move(client, client->options.endpoints->current);
     } else {
-        after_sound_probe(client);
+        await_session(client);
     }
 }
 
@@ -249,7 +221,6 @@ static void on_waiter_event(struct tn__lock_client *client, const struct tn__loc
     }
     session->heard_at = client->now;
     if (kind == TN_LOCK_GOT_QUEUED) {
-        client->turns.reads_early = event->valid_ns == 0 && tn__lock_may_join(client);
         tn__lock_remember_wait(session, event->id);
         session->probe_ns =
             tn__smaller(tn__larger(session->probe_ns, event->valid_ns / 4), SESSION_PROBE_NS_MAX);

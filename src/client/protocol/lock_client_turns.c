@@ -40,7 +40,7 @@ static void wait_again_at(struct tn__lock_client *client, tn_time at)
     tn__lock_sleep(client, tn__smaller(at, client->wait.until), on_turn_pause);
 }
 
-bool tn__lock_may_join(const struct tn__lock_client *client)
+static bool may_join_queue(const struct tn__lock_client *client)
 {
     return !client->turns.cannot_join && !client->options.is_detached &&
            !client->options.has_durable_outer && client->lease == 0 &&
@@ -56,7 +56,7 @@ void tn__lock_pause_turn(struct tn__lock_client *client)
 static void join_or_pause(struct tn__lock_client *client)
 {
     struct tn__lock_turns *turns = &client->turns;
-    turns->is_joining = tn__lock_may_join(client);
+    turns->is_joining = may_join_queue(client);
     if (turns->is_joining) {
         tn__lock_wait_begin(client);
         return;
@@ -64,23 +64,11 @@ static void join_or_pause(struct tn__lock_client *client)
     tn__lock_pause_turn(client);
 }
 
-static void warn_of_two_kinds(struct tn__lock_client *client)
-{
-    client->action.warnings |= client->check.has_warned ? 0 : TN_LOCK_WARN_TWO_KINDS;
-    client->check.has_warned = client->check.rule.has_met = true;
-}
-
-void tn__lock_join_early(struct tn__lock_client *client, const struct tn__lock_event *event)
-{
-    (void)event;
-    warn_of_two_kinds(client);
-    join_or_pause(client);
-}
-
 void tn__lock_give_way(struct tn__lock_client *client)
 {
     tn_time until = client->wait.until;
-    warn_of_two_kinds(client);
+    client->action.warnings |= client->check.has_warned ? 0 : TN_LOCK_WARN_TWO_KINDS;
+    client->check.has_warned = client->check.rule.has_met = true;
     if (client->now >= until) {
         tn__lock_note(client, until == TN_LOCK_ONCE ? TN_LOCK_WHY_HELD : TN_LOCK_WHY_OTHER_KIND,
                       NULL);

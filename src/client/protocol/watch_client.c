@@ -286,7 +286,7 @@ static struct tn__watch_action on_watch_silence(struct tn__watch_client *watch,
     }
     const struct tn__watch_read *shared = &event->shared;
     if (shared->revision > 0 && shared->begun_at > watch->check_begun_at &&
-        now < shared->begun_at + watch->silence_ns &&
+        now < shared->begun_at + watch->silence_ns && shared->cluster == watch->cluster &&
         is_watch_current_at(watch, shared->revision)) {
         watch->check_at = shared->begun_at + watch->silence_ns;
         return pass_watch_check(watch);
@@ -334,6 +334,11 @@ struct tn__watch_action tn__watch_client_step(struct tn__watch_client *watch,
                                               const struct tn__watch_event *event, tn_time now)
 {
     tn_assert(watch->state != TN_WATCH_RESET);
+    if (watch->cluster == 0) {
+        watch->cluster = event->cluster;
+    } else if (event->cluster != 0 && event->cluster != watch->cluster) {
+        return reset_watch(watch, TN_WATCH_DO_RESET_FOREIGN, event->revision); /* W4 */
+    }
     switch (watch->state) {
     case TN_WATCH_IDLE:
         tn_assert(event->kind == TN_WATCH_GOT_RESUME);

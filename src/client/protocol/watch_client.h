@@ -15,6 +15,7 @@
  * row that applies:
  *
  *   any state  A read fails.                                           Connect anew.
+ *              The answer is from another cluster.                     Reset.
  *   READING    The store's revision is below `reported`.               Reset.
  *              It is below `next`, or is `compared`.                   The watch is current.
  *   PROBING    A load balancer has chosen another member of tenure.    The stream is in doubt.
@@ -34,11 +35,12 @@
  *   W1  `next` passes a revision only if a stream has delivered all changes up to it.
  *   W2  Only a linearizable read can show that the store has gone back. A stream's member may lag.
  *   W3  After a reconnection, nothing is delivered before such a read has succeeded.
+ *   W4  All messages and reads that count are from one cluster.
  *
- * A new store that has already reached `reported` looks like the old one. The comparison of keys
- * does not see a key that was created and deleted again. So on a dead stream whose connection a
- * proxy keeps open, those two changes wait for the next one. Other dead connections are ended by
- * the host's TCP keep-alive. */
+ * A new store with the same cluster id that has already reached `reported` looks like the old one.
+ * The comparison of keys does not see a key that was created and deleted again. So on a dead stream
+ * whose connection a proxy keeps open, those two changes wait for the next one. Other dead
+ * connections are ended by the host's TCP keep-alive. */
 #ifndef TN_LOCKS_WATCH_CLIENT_H
 #define TN_LOCKS_WATCH_CLIENT_H
 
@@ -71,6 +73,7 @@ enum tn__watch_action_kind {
     /* The program must read the keys anew, and start a new watch. */
     TN_WATCH_DO_RESET_COMPACTED, /* the changes before `revision` are no longer stored */
     TN_WATCH_DO_RESET_BEHIND,    /* the store is at `revision`, which is below `reported` */
+    TN_WATCH_DO_RESET_FOREIGN,   /* another cluster has answered */
 };
 
 /* Why the watch may be out of date. It reports that once, until it is in touch again. */
@@ -106,6 +109,7 @@ enum tn__watch_event_kind {
 struct tn__watch_read {
     tn_time begun_at;
     int64_t revision; /* 0: there is no such read */
+    uint64_t cluster;
 };
 
 struct tn__watch_event {
@@ -114,6 +118,7 @@ struct tn__watch_event {
     int64_t last_change;
     int64_t keys;
     uint64_t member;
+    uint64_t cluster;             /* the id in the header; 0: there is none */
     bool has_part;                /* more bytes of a long message have arrived during this wait */
     struct tn__watch_read shared; /* the client's latest one at the stream's endpoint */
 };
@@ -142,6 +147,7 @@ struct tn__watch_client {
     tn_time timeout_ns;
     int64_t next;     /* 0: not known yet, begin with the next change */
     int64_t reported; /* the highest revision that the store has reported; 0: none */
+    uint64_t cluster; /* the id of the store's cluster; 0: not known yet */
 
     enum tn__watch_state state;
     enum tn__watch_contact contact;

@@ -12,11 +12,12 @@ static enum tn__write_step write_enter(struct tn__write_client *client, enum tn_
     return step;
 }
 
-/* O10: without doubt, each copy has a higher number. A refusal may be the stored result of the
- * former one. */
+/* O10: the random gap keeps the numbers of two clients apart that have the same session. */
 static enum tn__write_step write_first_copy(struct tn__write_client *client)
 {
-    client->session.number++;
+    if (!client->is_bound) {
+        client->session.number += UINT64_C(1) + client->gap;
+    }
     return write_enter(client, TN_WRITE_SENT_FIRST, TN_WRITE_DO_FIRST_COPY);
 }
 
@@ -27,10 +28,12 @@ static enum tn__write_step write_fall_back(struct tn__write_client *client)
     return write_enter(client, TN_WRITE_PROBING_PLAIN, TN_WRITE_DO_PROBE);
 }
 
-void tn__write_client_begin(struct tn__write_client *client)
+void tn__write_client_begin(struct tn__write_client *client, uint32_t random)
 {
     tn_assert(client->state == TN_WRITE_IDLE);
     client->state = TN_WRITE_READY;
+    client->gap = random;
+    client->is_bound = false;
 }
 
 enum tn__write_step tn__write_client_turn(struct tn__write_client *client, tn_time now)
@@ -42,6 +45,9 @@ enum tn__write_step tn__write_client_turn(struct tn__write_client *client, tn_ti
         return write_fall_back(client);
     }
     tn_assert(client->state == TN_WRITE_READY);
+    if (!client->is_bound && client->session.number >= TN_WRITE_NUMBER_END) {
+        client->session = (struct tn__write_session){0};
+    }
     if (!client->session.is_open) {
         return now < client->no_opening_until
                    ? write_fall_back(client)
@@ -122,15 +128,22 @@ static enum tn__write_step write_after_first_copy(struct tn__write_client *clien
     case TN_WRITE_GOT_RESULT:
         return write_enter(client, TN_WRITE_IDLE, TN_WRITE_END_RESULT);
     case TN_WRITE_GOT_FINAL_REFUSAL:
+    case TN_WRITE_GOT_NO_LEASE:
         return write_enter(client, TN_WRITE_IDLE, TN_WRITE_END_NOT_DONE);
-    case TN_WRITE_GOT_NEVER_SENT:
     case TN_WRITE_GOT_PASSING_REFUSAL:
+        client->is_bound = true;
+        return write_enter(client, TN_WRITE_READY, TN_WRITE_DO_NEXT_ENDPOINT);
+    case TN_WRITE_GOT_NEVER_SENT:
         return write_enter(client, TN_WRITE_READY, TN_WRITE_DO_NEXT_ENDPOINT);
     case TN_WRITE_GOT_LOGIN_NEEDED:
         return write_enter(client, TN_WRITE_READY, TN_WRITE_DO_LOG_IN);
     case TN_WRITE_GOT_NO_PATH:
+        return client->is_bound ? write_enter(client, TN_WRITE_READY, TN_WRITE_DO_NEXT_ENDPOINT)
+                                : write_fall_back(client);
     case TN_WRITE_GOT_SESSION_ENDED:
-        return write_fall_back(client);
+        client->session = (struct tn__write_session){0};
+        return client->is_bound ? write_enter(client, TN_WRITE_IDLE, TN_WRITE_END_NOT_DONE)
+                                : write_fall_back(client);
     default:
         return write_enter(client, TN_WRITE_IN_DOUBT, TN_WRITE_DO_NEXT_ENDPOINT);
     }
@@ -143,6 +156,8 @@ static enum tn__write_step write_after_later_copy(struct tn__write_client *clien
     switch (outcome) {
     case TN_WRITE_GOT_RESULT:
         return write_enter(client, TN_WRITE_IDLE, TN_WRITE_END_RESULT);
+    case TN_WRITE_GOT_NO_LEASE: /* it is the result of all copies */
+        return write_enter(client, TN_WRITE_IDLE, TN_WRITE_END_NOT_DONE);
     case TN_WRITE_GOT_SESSION_ENDED:
         client->session = (struct tn__write_session){0};
         return write_enter(client, TN_WRITE_IDLE, TN_WRITE_END_UNKNOWN);
@@ -180,7 +195,8 @@ enum tn__write_step tn__write_client_report(struct tn__write_client *client,
         return tn__write_client_give_up(client);
     }
     if (client->state == TN_WRITE_SENT_FIRST || client->state == TN_WRITE_SENT_LATER) {
-        bool is_answer = outcome == TN_WRITE_GOT_RESULT || outcome == TN_WRITE_GOT_FINAL_REFUSAL;
+        bool is_answer = outcome == TN_WRITE_GOT_RESULT || outcome == TN_WRITE_GOT_NO_LEASE ||
+                         outcome == TN_WRITE_GOT_FINAL_REFUSAL;
         client->session.fresh_until = is_answer ? now + TN_WRITE_FRESH_NS : 0;
     }
     switch (client->state) {

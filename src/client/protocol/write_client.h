@@ -15,9 +15,14 @@
  *
  * The left column is the state between the turns of two endpoints. Each end leads to IDLE.
  *
+ * A member's passing refusal leads from SENT_FIRST back to READY, and *binds* the write to its
+ * number: a proxy may have given the same copy to another member before.
+ *
  *   inv.W1  A write leaves the second row only by its end. Its session and number stay the same.
- *   inv.W2  Each first copy has a higher number than all earlier copies of its session.
- *   inv.W3  A write ends as not done only if each copy was refused or never sent.
+ *   inv.W2  A bound write keeps its session and number, and never enters the third row. Each other
+ *           first copy has a higher number than all earlier copies of this object's session.
+ *   inv.W3  A write ends as not done only if each copy was refused or never sent, or if its result
+ *           is an error.
  *
  * The host must let one call at a time use an object (O9), send the same body in each copy, and
  * send no copy or plain write that was not a step. tests/unit/client/protocol/write_trials.txt has
@@ -38,12 +43,16 @@
 /* O12: for so long no session is opened after a server has offered none. */
 #define TN_WRITE_NO_OPENING_NS (60 * TN_SECOND)
 
+/* O10: a session with this number is dropped, so that no number reaches 2^63. */
+#define TN_WRITE_NUMBER_END ((UINT64_C(1) << 63) - (UINT64_C(1) << 32))
+
 /* How a step has ended. */
 enum tn__write_outcome {
     TN_WRITE_GOT_RESULT,          /* for a probe: any answer of a member that is not stopping */
     TN_WRITE_GOT_NEVER_SENT,      /* there was no connection, or it was too late to send */
     TN_WRITE_GOT_PASSING_REFUSAL, /* another member may serve the request */
-    TN_WRITE_GOT_FINAL_REFUSAL,   /* each member would refuse it */
+    TN_WRITE_GOT_FINAL_REFUSAL,   /* each member would refuse it, or a proxy has refused a copy */
+    TN_WRITE_GOT_NO_LEASE,        /* "lease not found", which only an execution reports */
     TN_WRITE_GOT_NO_PATH,         /* 501, or a 404 that is not about a lease */
     TN_WRITE_GOT_SESSION_ENDED,
     TN_WRITE_GOT_SILENCE, /* also a closed connection, "timed out", or a proxy's error */
@@ -87,7 +96,7 @@ enum tn__write_state {
 struct tn__write_session {
     bool is_open;
     uint8_t bytes[TN_WRITE_SESSION_BYTES];
-    uint64_t number;     /* of the last copy; the first one has 1 */
+    uint64_t number;     /* of the last copy; 0: there was none */
     tn_time fresh_until; /* the time of its last answer + TN_WRITE_FRESH_NS; 0 after a failure */
 };
 
@@ -96,10 +105,13 @@ struct tn__write_client {
     enum tn__write_state state;
     struct tn__write_session session;
     tn_time no_opening_until;
+    uint32_t gap;  /* the present write skips so many numbers */
+    bool is_bound; /* a member has refused a copy of the present write */
 };
 
-/* A write begins. The former one must have ended. */
-void tn__write_client_begin(struct tn__write_client *client);
+/* A write begins. The former one must have ended. `random` must come from the kernel, and be drawn
+ * for this write: the copies of a process that are resumed from a snapshot share all its memory. */
+void tn__write_client_begin(struct tn__write_client *client, uint32_t random);
 
 /* An endpoint's turn begins: the first one, or one after NEXT_ENDPOINT or LOG_IN. */
 enum tn__write_step tn__write_client_turn(struct tn__write_client *client, tn_time now);

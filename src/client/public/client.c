@@ -10,9 +10,12 @@
 #include "common/base/numbers.h"
 #include "common/base/visible.h"
 #include "client/calls/login.h"
+#include "client/http/client_tls.h"
 #include "client/locks/outer.h"
 #include "client/public/client_internal.h"
+#include "common/net/openssl_guard.h"
 #include "common/os/clock.h"
+#include "common/os/fork.h"
 
 #define IDLE_CHANNELS_MAX 64
 
@@ -47,7 +50,12 @@ int tn__why_shortage(struct tn__why why, int number)
 
 bool tn__client_is_inherited(const struct tn_client *client)
 {
-    return client->process != getpid();
+    return client->process != tn__fork_identity();
+}
+
+bool tn__client_is_over(const struct tn_client *client)
+{
+    return tn__client_is_inherited(client) || tn__openssl_is_gone();
 }
 
 int tn__client_check(const struct tn_client *client, struct tn__why why)
@@ -59,6 +67,9 @@ int tn__client_check(const struct tn_client *client, struct tn__why why)
         return tn__why_fail(
             why, TN_ERROR_CLOSED,
             "the client belongs to the parent process: open a new one after fork()");
+    }
+    if (tn__openssl_is_gone()) {
+        return tn__why_fail(why, TN_ERROR_CLOSED, TN_TLS_IS_GONE);
     }
     return atomic_load(&client->is_cancelled)
                ? tn__why_fail(why, TN_ERROR_CANCELLED, "the client was cancelled")
@@ -110,7 +121,6 @@ static struct tn__channel *open_channel(struct tn_client *client)
     caller->timeout = options->timeout;
     caller->tls = options->tls;
     caller->tls.pool = client->pool;
-    caller->tls.password_warning = &client->password_warning;
     caller->on_warning = options->on_warning;
     caller->data = options->data;
     caller->user = options->login != NULL ? json_loads(options->login, 0, NULL) : NULL;
@@ -176,6 +186,7 @@ static void drop_reference(struct tn_client *client)
     if (!is_last) {
         return;
     }
+    tn__workers_close(client->workers);
     while (client->idle != NULL) {
         struct tn__channel *channel = client->idle;
         client->idle = channel->next;
@@ -190,8 +201,10 @@ static void drop_reference(struct tn_client *client)
         (void)close(client->cancel);
     }
     tn__pool_close(client->pool);
+    tn_queue_close(client->warnings);
     json_decref(client->outer);
     tn__client_options_free(&client->options);
+    pthread_mutex_destroy(&client->registrations.mutex);
     pthread_mutex_destroy(&client->mutex);
     free(client);
 }
@@ -295,11 +308,12 @@ int tn_client_open(const char *const *options, void (*on_warning)(const char *te
     json_object_seed(0); /* before several threads make their first objects */
     pthread_mutex_init(&opened->mutex, NULL);
     opened->references = 1;
-    opened->process = getpid();
+    opened->process = tn__fork_identity();
+    pthread_mutex_init(&opened->registrations.mutex, NULL);
+    TAILQ_INIT(&opened->registrations.kept);
+    TAILQ_INIT(&opened->registrations.due);
     opened->options.on_warning = on_warning;
     opened->options.data = data;
-    opened->password_warning.on_warning = on_warning;
-    opened->password_warning.data = data;
     int error = configure(opened, options, reason);
     if (error != TN_OK) {
         drop_reference(opened);
@@ -316,6 +330,13 @@ void tn_client_cancel(struct tn_client *client)
         int cancel = client->cancel;
         atomic_store(&client->is_cancelled, true);
         (void)eventfd_write(cancel, 1);
+    }
+}
+
+void tn_client_disconnect(struct tn_client *client)
+{
+    if (client != NULL && !tn__client_is_inherited(client)) {
+        tn__pool_disconnect(client->pool);
     }
 }
 

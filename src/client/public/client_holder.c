@@ -8,6 +8,8 @@
  *   /v3/kv/range   that lock's queue
  *   /v1/plain      only if no holder was found, and a member has not answered
  *
+ * A search in one table asks only about that table, and reads no key.
+ *
  * The last request needs a majority. So a member that is cut off from a lock's owner, or has just
  * started and has not learned of it, never calls the name free. That request covers only the first
  * table. In another one, a member that reaches a majority but not the owner learns of a new lock
@@ -19,11 +21,13 @@
 #include <string.h>
 
 #include "client/locks/exchange.h"
+#include "client/locks/leader_locks.h"
 #include "client/public/client_internal.h"
 #include "common/locks/other_kind.h"
 
 struct search {
     const char *name;
+    const char *table; /* NULL: all tables, and the durable lock */
     struct tn__http *node;
     tn_time deadline;
     int result;                     /* of the last request, as of tn__call_endpoint() */
@@ -73,9 +77,7 @@ static bool add_holder(struct search *search, json_t *label, int64_t token, cons
 
 static bool find_plain_holder(struct search *search, const char *table)
 {
-    /* 0.4.0 does not know `ask`. */
-    if (!get(search, "/v1/who?ask=1&", table) &&
-        (search->answer->status != 400 || !get(search, "/v1/who?", table))) {
+    if (!get(search, "/v1/who?ask=1&", table)) {
         return false;
     }
     const json_t *who = search->answer->json;
@@ -85,6 +87,24 @@ static bool find_plain_holder(struct search *search, const char *table)
            strcmp(label, TN_KIND_LABEL) == 0 ||
            add_holder(search, tn__json_encode(label, strlen(label)),
                       tn__json_number(who, "token", 0), table);
+}
+
+static bool find_plain_holders(struct search *search, const json_t *status)
+{
+    const json_t *tables = json_object_get(status, "tables");
+    json_t *first = NULL; /* the answer about the first table, if that has added a holder */
+    bool is_fine = true;
+    for (size_t i = 0; is_fine && i < json_array_size(tables); i++) {
+        is_fine = find_plain_holder(search, tn__json_text(json_array_get(tables, i), "name", ""));
+        if (i == 0 && json_array_size(search->holders) > 0) {
+            first = json_incref(search->answer->json);
+        } else if (is_fine && first != NULL &&
+                   tn__is_one_leader(first, search->answer->json, status)) {
+            json_array_remove(search->holders, 0);
+        }
+    }
+    json_decref(first);
+    return is_fine;
 }
 
 static bool find_durable_holders(struct search *search)
@@ -115,51 +135,60 @@ static bool confirm_free(struct search *search, const json_t *status)
         return give_up(search, "has just started, and another member does not answer");
     }
     if (!get(search, "/v1/plain?", NULL)) {
-        return search->answer->status == 404; /* a former release */
+        return search->answer->status == 404 &&
+               give_up(search, "knows no holder, and can't ask the other members: upgrade them");
     }
     const json_t *plain = search->answer->json;
-    return !(tn__json_flag(plain, "in_use") || tn__json_flag(plain, "restarting")) ||
+    const json_t *first = json_array_get(json_object_get(status, "tables"), 0);
+    bool is_in_use =
+        tn__json_flag(plain, "in_use") &&
+        (search->table == NULL || strcmp(search->table, tn__json_text(first, "name", "")) == 0);
+    return !(is_in_use || tn__json_flag(plain, "restarting")) ||
            give_up(search, "knows no holder, but a member that does not answer may have one");
 }
 
-static bool search_tenured(struct search *search, const json_t *status)
+static bool find_all_holders(struct search *search, const json_t *status)
 {
-    const json_t *tables = json_object_get(status, "tables");
-    if (json_array_size(tables) == 0) {
-        return give_up(search, tn__json_text(status, "not_ready", "has no tables of locks"));
-    }
-    for (size_t i = 0; i < json_array_size(tables); i++) {
-        if (!find_plain_holder(search, tn__json_text(json_array_get(tables, i), "name", ""))) {
-            return false;
-        }
+    if (!find_plain_holders(search, status)) {
+        return false;
     }
     /* After a refusal the read of the keys decides, which also logs in. */
     bool is_known = get(search, "/v1/durable?", NULL);
     if (!is_known && search->answer->status / 100 != 4) {
         return false;
     }
-    if ((!is_known || tn__json_flag(search->answer->json, "in_use")) &&
-        !find_durable_holders(search)) {
+    return (is_known && !tn__json_flag(search->answer->json, "in_use")) ||
+           find_durable_holders(search);
+}
+
+static bool search_tenured(struct search *search, const json_t *status)
+{
+    if (json_array_size(json_object_get(status, "tables")) == 0) {
+        return give_up(search, tn__json_text(status, "not_ready", "has no tables of locks"));
+    }
+    if (search->table != NULL ? !find_plain_holder(search, search->table)
+                              : !find_all_holders(search, status)) {
         return false;
     }
     return json_array_size(search->holders) > 0 || !search->lacks_member ||
            confirm_free(search, status);
 }
 
-/* The answer has the array `holders`. */
-static int search_endpoint(const void *name, struct tn__http *node, tn_time deadline,
+/* `wanted` is a search with only its name and table. The answer has the array `holders`. */
+static int search_endpoint(const void *wanted, struct tn__http *node, tn_time deadline,
                            struct tn__call_answer *answer)
 {
-    struct search search = {.name = name,
-                            .node = node,
-                            .deadline = deadline,
-                            .answer = answer,
-                            .holders = json_array()};
+    struct search search = *(const struct search *)wanted;
+    search.node = node;
+    search.deadline = deadline;
+    search.answer = answer;
+    search.holders = json_array();
     *answer = (struct tn__call_answer){0};
     bool is_tenured = call(&search, "/v1/status", NULL);
     json_t *status = json_incref(answer->json);
-    if (is_tenured ? search_tenured(&search, status)
-                   : answer->status == 404 && find_durable_holders(&search)) {
+    if (is_tenured || (answer->status == 404 && search.table != NULL)
+            ? search_tenured(&search, status)
+            : answer->status == 404 && find_durable_holders(&search)) {
         json_decref(answer->json);
         answer->json = json_pack("{s:O}", "holders", search.holders);
         answer->status = 200;
@@ -203,32 +232,45 @@ static struct tn_holder *decode_holders(const json_t *found)
     return holders;
 }
 
-int tn_client_holder(struct tn_client *client, const char *name, tn_time timeout_ns,
-                     struct tn_holder **holder, char *why, size_t why_size)
+int tn__perform_holder(struct tn__scope *scope, const struct tn_operation *operation,
+                       struct tn_result *result)
 {
-    struct tn__why reason = tn__why_begin(why, why_size);
-    if (holder == NULL) {
-        return tn__why_fail(reason, TN_ERROR_INVALID, "the pointer for the holder is NULL");
-    }
-    *holder = NULL;
+    struct search wanted = {.name = operation->key};
     char complaint[TN_HTTP_WHY_BYTES];
     struct tn__text text;
     tn__text_init(&text, complaint, sizeof(complaint));
-    if (!tn__lock_name_accept(name, &text)) {
-        return tn__why_fail(reason, TN_ERROR_INVALID, "%s", complaint);
+    if (!tn__lock_name_accept(wanted.name, &text) ||
+        !tn__holder_options_read(&wanted.table, operation->options, &text)) {
+        return tn__why_fail(scope->why, TN_ERROR_INVALID, "%s", complaint);
     }
     json_t *answer = NULL;
-    const struct tn__call_request request = {.perform = search_endpoint, .context = name};
-    int error = tn__client_check(client, reason);
+    const struct tn__call_request request = {.perform = search_endpoint, .context = &wanted};
+    int error = tn__scope_check(scope);
     error =
-        error == TN_OK ? tn__client_request(client, request, timeout_ns, &answer, reason) : error;
+        error == TN_OK ? tn__client_request(scope, request, operation->timeout_ns, &answer) : error;
     const json_t *found = json_object_get(answer, "holders");
     if (json_is_array(found) && json_array_size(found) == 0) {
-        error = tn__why_fail(reason, TN_ERROR_NOT_FOUND, "\"%s\" has no holder", name);
+        error = tn__why_fail(scope->why, TN_ERROR_NOT_FOUND, "\"%s\" has no holder", wanted.name);
     } else if (error == TN_OK) {
-        *holder = decode_holders(found);
-        error = *holder != NULL ? TN_OK : tn__why_shortage(reason, ENOMEM);
+        result->holder = decode_holders(found);
+        error = result->holder != NULL ? TN_OK : tn__why_shortage(scope->why, ENOMEM);
+    } else if (wanted.table != NULL && strcmp(scope->code, "not_found") == 0) {
+        error = TN_ERROR_INVALID; /* there is no such table */
     }
     json_decref(answer);
+    return error;
+}
+
+int tn_client_holder(struct tn_client *client, const char *name, tn_time timeout_ns,
+                     struct tn_holder **holder, char *why, size_t why_size)
+{
+    struct tn__scope scope = tn__scope_of(client, tn__why_begin(why, why_size));
+    if (holder == NULL) {
+        return tn__why_fail(scope.why, TN_ERROR_INVALID, "the pointer for the holder is NULL");
+    }
+    const struct tn_operation operation = {.key = name, .timeout_ns = timeout_ns};
+    struct tn_result result = {0};
+    int error = tn__perform_holder(&scope, &operation, &result);
+    *holder = result.holder;
     return error;
 }

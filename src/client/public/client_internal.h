@@ -9,12 +9,13 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
+#include <string.h>
+#include <sys/queue.h>
 #include <sys/types.h>
 
 #include <tenure/client.h>
 
 #include "client/calls/write_once.h"
-#include "client/http/password_warning.h"
 #include "client/keys/write_guard.h"
 #include "client/keys/pages.h"
 #include "client/public/options.h"
@@ -48,20 +49,33 @@ struct tn__channel {
     struct tn__http_login login;
     struct tn_client *client;
     struct tn__channel *next; /* among the idle ones */
+    /* Set by tn__channel_request(): the API's name of the refusal that has ended it, or empty. */
+    char code[TN_LOCK_ERROR_BYTES];
+};
+
+/* The registrations of a client: see client_registration.c. */
+struct tn__registrations {
+    pthread_mutex_t mutex;              /* guards the rest, and the registrations */
+    TAILQ_HEAD(, tn_registration) kept; /* at most one for each key */
+    TAILQ_HEAD(, tn_registration) due;  /* they wait for a slot, the oldest first */
+    uint64_t checks_count;              /* that run */
+    uint64_t shares;                    /* of all registrations */
 };
 
 struct tn_client {
     struct tn__client_options options;
     json_t *outer; /* see outer.h; only read */
     struct tn__pool *pool;
-    struct tn__password_warning password_warning;
-    pid_t process;
-    int cancel; /* an eventfd: readable after `is_cancelled` is set */
+    struct tn_queue *warnings; /* a reference, from tn_client_open_queued(); or NULL */
+    struct tn__registrations registrations;
+    uint64_t process; /* tn__fork_identity() */
+    int cancel;       /* an eventfd: readable after `is_cancelled` is set */
     atomic_bool is_cancelled;
     _Atomic(tn_time) checked_ttl; /* the longest TTL that was compared with a lease time */
 
     pthread_mutex_t mutex; /* guards the rest */
     size_t references;     /* the program's, and one for each registration and channel in use */
+    struct tn__workers *workers; /* NULL until the first call with a queue */
     struct tn__channel *idle;
     uint32_t idle_count;
     struct tn__writer *idle_writers; /* as many as there have been writes at one time */
@@ -76,6 +90,46 @@ struct tn__why {
     size_t size;
 };
 
+/* What one call runs under: a blocking function's on the program's thread, or a queued one's on a
+ * worker. */
+struct tn__scope {
+    struct tn_client *client;
+    int cancel;                      /* readable after `*is_cancelled` is set */
+    const atomic_bool *is_cancelled; /* by tn_call_cancel() or tn_client_cancel() */
+    struct tn__why why;
+    char code[TN_LOCK_ERROR_BYTES]; /* of an error, for tn_result; empty: it has none */
+};
+
+/* The scope of a blocking function, which only tn_client_cancel() ends. `client` may be NULL. */
+static inline struct tn__scope tn__scope_of(struct tn_client *client, struct tn__why why)
+{
+    return (struct tn__scope){.client = client,
+                              .cancel = client != NULL ? client->cancel : -1,
+                              .is_cancelled = client != NULL ? &client->is_cancelled : NULL,
+                              .why = why};
+}
+
+/* Each kind of call is one such function. It checks its operation, blocks, returns the error, and
+ * sets the other fields of `result`. `operation->key_bytes` is 0 only for a text. The blocking
+ * functions of client.h call these, too. */
+typedef int tn__performer(struct tn__scope *scope, const struct tn_operation *operation,
+                          struct tn_result *result);
+
+tn__performer tn__perform_get, tn__perform_list, tn__perform_write, tn__perform_watch,
+    tn__perform_holder;
+
+/* The length of the key of an operation or a change. 0: it is empty or NULL. */
+static inline size_t tn__key_bytes(const char *key, size_t key_bytes)
+{
+    return key == NULL ? 0 : key_bytes != 0 ? key_bytes : strlen(key);
+}
+
+/* As tn__client_check(), and TN_ERROR_CANCELLED if the call alone was cancelled. */
+int tn__scope_check(const struct tn__scope *scope);
+
+/* The name that a program gets for an error: `code`, or if that is empty, the error's usual one. */
+const char *tn__error_code(int error, const char *code);
+
 /* Empties the buffer. */
 struct tn__why tn__why_begin(char *text, size_t size);
 
@@ -89,11 +143,18 @@ int tn__why_shortage(struct tn__why why, int number);
 /* Is this process a child of the one that has opened the client? */
 bool tn__client_is_inherited(const struct tn_client *client);
 
+/* Is it inherited, or has the exit stopped the library? Then no lock is held, no registration is
+ * active, and their closes do nothing. */
+bool tn__client_is_over(const struct tn_client *client);
+
 /* May a call begin? Errors: TN_ERROR_INVALID, TN_ERROR_CLOSED, TN_ERROR_CANCELLED. */
 int tn__client_check(const struct tn_client *client, struct tn__why why);
 
 /* Add a reference, which tn_client_close() drops. */
 struct tn_client *tn__client_retain(struct tn_client *client);
+
+/* End the threads of a client that has no call left (client_workers.c). NULL does nothing. */
+void tn__workers_close(struct tn__workers *workers);
 
 /* The end of a time limit that begins now. */
 tn_time tn__client_deadline(tn_time timeout_ns);
@@ -121,19 +182,38 @@ void tn__writer_return(struct tn_client *client, struct tn__writer *writer);
 int tn__channel_request(struct tn__channel *channel, struct tn__call_request request,
                         tn_time timeout_ns, json_t **answer, struct tn__why why);
 
-/* The same on a channel of its own, whose waits tn_client_cancel() ends. */
-int tn__client_request(struct tn_client *client, struct tn__call_request request,
-                       tn_time timeout_ns, json_t **answer, struct tn__why why);
+/* The same on a channel of its own, whose waits the scope's cancellation ends. Sets its code. */
+int tn__client_request(struct tn__scope *scope, struct tn__call_request request, tn_time timeout_ns,
+                       json_t **answer);
 
 /* Read a page, and make `page` the next one at the same revision. After the last, its limit is 0.
  * The rest is as for tn__channel_request(). */
 int tn__channel_read_page(struct tn__channel *channel, struct tn__page *page, tn_time timeout_ns,
                           json_t **answer, struct tn__why why);
 
-/* The guard of a durable lock, which is valid until its close. Errors: TN_ERROR_INVALID,
- * TN_ERROR_CLOSED. */
-int tn__lock_write_guard(const struct tn_lock *lock, struct tn__write_guard *guard, int64_t *lease,
-                         struct tn__why why);
+/* The operation's `lock` and `outer` locks must stay valid until the performer returns. */
+tn__performer tn__perform_lock, tn__perform_release;
+
+/* A lock begins with one reference, whose owner ends the lock before it drops that reference. */
+struct tn_lock *tn__lock_retain(struct tn_lock *lock);
+void tn__lock_drop(struct tn_lock *lock); /* NULL does nothing */
+
+/* The lock no longer counts as held, and is not renewed. This does not wait. A release follows. */
+void tn__lock_stop(struct tn_lock *lock);
+
+/* Check `count` structs of the program, which have the id `id` (sizes.h), and set `*bytes` to their
+ * size. Errors: TN_ERROR_INVALID, TN_ERROR_OLD_LIBRARY. */
+int tn__sized_check(const struct tn_size *sizes, uint32_t id, const void *items, size_t count,
+                    size_t *bytes, struct tn__why why);
+#define TN_SIZE_ID(id, name) TN_ID_##name = (id),
+enum { TN_CLIENT_STRUCTS(TN_SIZE_ID) };
+
+/* tn__perform_update() only waits: its caller has set the value by tn_registration_update(). */
+tn__performer tn__perform_register, tn__perform_update, tn__perform_unregister;
+
+/* The registration must have ended before its last drop, which waits for its thread. */
+struct tn_registration *tn__registration_retain(struct tn_registration *registration);
+void tn__registration_drop(struct tn_registration *registration);
 
 /* Decode a pair of etcd's API into one block for free(). NULL: out of memory. */
 struct tn_pair *tn__pair_decode(const json_t *json);

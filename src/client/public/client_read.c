@@ -55,33 +55,44 @@ struct tn_pair *tn__pair_decode(const json_t *json)
     return pair;
 }
 
-int tn_client_get(struct tn_client *client, const char *key, tn_time timeout_ns,
-                  struct tn_pair **pair, char *why, size_t why_size)
+int tn__perform_get(struct tn__scope *scope, const struct tn_operation *operation,
+                    struct tn_result *result)
 {
-    struct tn__why reason = tn__why_begin(why, why_size);
-    if (pair == NULL) {
-        return tn__why_fail(reason, TN_ERROR_INVALID, "the pointer for the pair is NULL");
+    const char *key = operation->key;
+    size_t key_bytes = tn__key_bytes(key, operation->key_bytes);
+    if (key_bytes == 0) {
+        return tn__why_fail(scope->why, TN_ERROR_INVALID, "the key is empty or NULL");
     }
-    *pair = NULL;
-    if (key == NULL || *key == '\0') {
-        return tn__why_fail(reason, TN_ERROR_INVALID, "the key is empty or NULL");
-    }
-    int error = tn__client_check(client, reason);
+    int error = tn__scope_check(scope);
     if (error != TN_OK) {
         return error;
     }
     json_t *answer = NULL;
     const struct tn__call_request request = {.path = "/v3/kv/range",
-                                             .body = tn__json_range(key, strlen(key), false)};
-    error = tn__client_request(client, request, timeout_ns, &answer, reason);
+                                             .body = tn__json_range(key, key_bytes, false)};
+    error = tn__client_request(scope, request, operation->timeout_ns, &answer);
     const json_t *found = json_array_get(json_object_get(answer, "kvs"), 0);
     if (found != NULL) {
-        *pair = tn__pair_decode(found);
-        error = *pair != NULL ? TN_OK : tn__why_shortage(reason, ENOMEM);
+        result->pair = tn__pair_decode(found);
+        error = result->pair != NULL ? TN_OK : tn__why_shortage(scope->why, ENOMEM);
     } else if (error == TN_OK) {
-        error = tn__why_fail(reason, TN_ERROR_NOT_FOUND, "there is no key \"%s\"", key);
+        error = tn__why_fail(scope->why, TN_ERROR_NOT_FOUND, "there is no key \"%s\"", key);
     }
     json_decref(answer);
+    return error;
+}
+
+int tn_client_get(struct tn_client *client, const char *key, tn_time timeout_ns,
+                  struct tn_pair **pair, char *why, size_t why_size)
+{
+    struct tn__scope scope = tn__scope_of(client, tn__why_begin(why, why_size));
+    if (pair == NULL) {
+        return tn__why_fail(scope.why, TN_ERROR_INVALID, "the pointer for the pair is NULL");
+    }
+    const struct tn_operation operation = {.key = key, .timeout_ns = timeout_ns};
+    struct tn_result result = {0};
+    int error = tn__perform_get(&scope, &operation, &result);
+    *pair = result.pair;
     return error;
 }
 
@@ -216,38 +227,51 @@ static int read_whole_list(struct tn__channel *channel, json_t *range, size_t li
                         "the store was compacted while the keys were read: list them again");
 }
 
-int tn_client_list(struct tn_client *client, const char *prefix, size_t limit, tn_time timeout_ns,
-                   struct tn_list **list, char *why, size_t why_size)
+int tn__perform_list(struct tn__scope *scope, const struct tn_operation *operation,
+                     struct tn_result *result)
 {
-    struct tn__why reason = tn__why_begin(why, why_size);
-    if (list == NULL) {
-        return tn__why_fail(reason, TN_ERROR_INVALID, "the pointer for the list is NULL");
-    }
-    *list = NULL;
+    const char *prefix = operation->key;
     if (prefix == NULL) {
-        return tn__why_fail(reason, TN_ERROR_INVALID, "the prefix is NULL: \"\" lists all keys");
+        return tn__why_fail(scope->why, TN_ERROR_INVALID,
+                            "the prefix is NULL: \"\" lists all keys");
     }
-    int error = tn__client_check(client, reason);
+    int error = tn__scope_check(scope);
     if (error != TN_OK) {
         return error;
     }
     struct listing listing = {0};
-    json_t *range = tn__json_range(prefix, strlen(prefix), true);
+    json_t *range = tn__json_range(prefix, tn__key_bytes(prefix, operation->key_bytes), true);
     bool has_memory = range != NULL && reserve(&listing, sizeof(*listing.list)) != NULL;
-    struct tn__channel *channel = has_memory ? tn__channel_take(client) : NULL;
+    struct tn__channel *channel = has_memory ? tn__channel_take(scope->client) : NULL;
     if (channel != NULL) {
-        tn__caller_set_wakes(&channel->caller, client->cancel, -1);
-        error = read_whole_list(channel, range, limit != 0 ? limit : SIZE_MAX, timeout_ns, &listing,
-                                reason);
+        channel->code[0] = '\0';
+        tn__caller_set_wakes(&channel->caller, scope->cancel, -1);
+        error = read_whole_list(channel, range, operation->limit != 0 ? operation->limit : SIZE_MAX,
+                                operation->timeout_ns, &listing, scope->why);
+        memcpy(scope->code, channel->code, sizeof(scope->code));
         tn__channel_return(channel);
     } else {
-        error = tn__why_shortage(reason, ENOMEM);
+        error = tn__why_shortage(scope->why, ENOMEM);
     }
     json_decref(range);
     if (error != TN_OK) {
         free(listing.list);
         return error;
     }
-    *list = listing.list;
+    result->list = listing.list;
     return TN_OK;
+}
+
+int tn_client_list(struct tn_client *client, const char *prefix, size_t limit, tn_time timeout_ns,
+                   struct tn_list **list, char *why, size_t why_size)
+{
+    struct tn__scope scope = tn__scope_of(client, tn__why_begin(why, why_size));
+    if (list == NULL) {
+        return tn__why_fail(scope.why, TN_ERROR_INVALID, "the pointer for the list is NULL");
+    }
+    const struct tn_operation operation = {.key = prefix, .limit = limit, .timeout_ns = timeout_ns};
+    struct tn_result result = {0};
+    int error = tn__perform_list(&scope, &operation, &result);
+    *list = result.list;
+    return error;
 }

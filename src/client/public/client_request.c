@@ -1,11 +1,12 @@
 /* A request to the store, repeated in rounds (caller.h) until its time limit: see
  * client_internal.h. A write is repeated here only while it is known to have had no effect:
- * write_once.h deals with doubt. */
+ * write_once.h deals with doubt. A write that a member has refused is resumed, with its number. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <string.h>
 
 #include "common/base/numbers.h"
+#include "common/base/visible.h"
 #include "client/calls/causes.h"
 #include "client/calls/login.h"
 #include "client/public/client_internal.h"
@@ -17,6 +18,7 @@
 /* The result of one round. TN_ERROR_TIMEOUT means that another round may succeed. */
 struct outcome {
     int error;
+    bool is_final; /* a write has ended that must not get another number (O10) */
     struct tn__call_answer answer;
     char text[TN_CALL_MESSAGE_BYTES];
 };
@@ -48,6 +50,24 @@ static int error_of_refusal(const struct tn__call_answer *answer)
                : TN_ERROR_TIMEOUT;
 }
 
+const char *tn__error_code(int error, const char *code)
+{
+    static const char *const usual[] = {
+        [-TN_ERROR_CLOSED] = "closed",       [-TN_ERROR_TIMEOUT] = "timeout",
+        [-TN_ERROR_CANCELLED] = "cancelled", [-TN_ERROR_NOT_OWNER] = "lost",
+        [-TN_ERROR_HELD] = "held",           [-TN_ERROR_NOT_FOUND] = "not_found",
+        [-TN_ERROR_UNKNOWN] = "unknown",     [-TN_ERROR_CONFLICT] = "conflict",
+        [-TN_ERROR_TOO_LARGE] = "too_large", [-TN_ERROR_DENIED] = "forbidden",
+        [-TN_ERROR_COMPACTED] = "compacted",
+    };
+    if (error != TN_OK && *code != '\0') {
+        return code;
+    }
+    return (size_t)-error < sizeof(usual) / sizeof(usual[0]) && usual[-error] != NULL
+               ? usual[-error]
+               : "";
+}
+
 /* The request's body is borrowed. */
 static void send_round(struct tn__caller *caller, const struct tn__call_request *request,
                        struct outcome *outcome)
@@ -60,8 +80,11 @@ static void send_round(struct tn__caller *caller, const struct tn__call_request 
     json_incref(request->body);
     bool is_answered = request->writer != NULL ? tn__caller_write(caller, request, answer, &failure)
                                                : tn__caller_send(caller, request, answer, &failure);
+    const struct tn__write_client *writer = request->writer;
+    outcome->is_final = failure.final_error != TN_OK ||
+                        (writer != NULL && writer->is_bound && writer->state == TN_WRITE_IDLE);
     if (!is_answered) {
-        outcome->error = TN_ERROR_TIMEOUT;
+        outcome->error = failure.final_error != TN_OK ? failure.final_error : TN_ERROR_TIMEOUT;
         tn__text_add(&text, "%s", failure.why);
     } else if (tn__is_refusal(answer->status, answer->json)) {
         outcome->error = error_of_refusal(answer);
@@ -106,7 +129,7 @@ static void send_logged_in(struct tn__caller *caller, const struct tn__call_requ
     for (int attempt = 0; attempt < 2 && log_in(caller, request->end, outcome); attempt++) {
         send_round(caller, request, outcome);
         enum tn__answer_reason reason = tn__reason_of(outcome->answer.json);
-        if (caller->user == NULL ||
+        if (caller->user == NULL || outcome->is_final ||
             (reason != TN_REFUSED_NO_USER && reason != TN_REFUSED_OLD_TOKEN)) {
             return;
         }
@@ -135,9 +158,10 @@ static void explain_denial(struct tn__caller *caller, tn_time end, struct outcom
     caller->timeout = timeout;
 }
 
-static void repeat_rounds(struct tn__caller *caller, struct tn__call_request *request,
+static void repeat_rounds(struct tn__channel *channel, struct tn__call_request *request,
                           tn_time timeout_ns, struct outcome *outcome)
 {
+    struct tn__caller *caller = &channel->caller;
     char warned[sizeof(outcome->text)] = "";
     tn_time end = tn__client_deadline(timeout_ns != 0 ? timeout_ns : caller->timeout);
     end = request->call_end != 0 ? tn__smaller(end, request->call_end) : end;
@@ -148,12 +172,19 @@ static void repeat_rounds(struct tn__caller *caller, struct tn__call_request *re
         if (outcome->error != TN_ERROR_TIMEOUT) {
             return;
         }
+        if (tn__client_is_over(channel->client)) {
+            outcome->error = tn__client_check(
+                channel->client, (struct tn__why){outcome->text, sizeof(outcome->text)});
+            return;
+        }
         /* A write with almost no time would end with an unknown outcome. */
         tn_time next = tn__clock_now() + pause;
-        bool is_last = timeout_ns == 0 || next + PAUSE_NS_MIN > end;
-        if (!tn__caller_pause(caller, timeout_ns == 0 ? 0 : is_last ? end : next)) {
+        bool ends_now = timeout_ns == 0 || outcome->is_final;
+        bool is_last = ends_now || next + PAUSE_NS_MIN > end;
+        if (!tn__caller_pause(caller, ends_now ? 0 : is_last ? end : next)) {
             outcome->error = TN_ERROR_CANCELLED;
-            (void)snprintf(outcome->text, sizeof(outcome->text), "the client was cancelled");
+            (void)snprintf(outcome->text, sizeof(outcome->text), "the %s was cancelled",
+                           atomic_load(&channel->client->is_cancelled) ? "client" : "call");
             return;
         }
         if (is_last) {
@@ -170,6 +201,7 @@ int tn__channel_request(struct tn__channel *channel, struct tn__call_request req
                         tn_time timeout_ns, json_t **answer, struct tn__why why)
 {
     struct outcome outcome = {0};
+    channel->code[0] = '\0';
     if (request.body == NULL && request.perform == NULL) {
         return tn__why_shortage(why, ENOMEM);
     }
@@ -180,14 +212,24 @@ int tn__channel_request(struct tn__channel *channel, struct tn__call_request req
     }
     request.method = "POST";
     request.writer = writer != NULL ? &writer->decisions : NULL;
-    repeat_rounds(&channel->caller, &request, timeout_ns, &outcome);
+    request.may_resume = true;
+    repeat_rounds(channel, &request, timeout_ns, &outcome);
     if (writer != NULL) {
+        if (writer->decisions.state != TN_WRITE_IDLE) {
+            (void)tn__write_client_give_up(&writer->decisions); /* it is not in doubt */
+        }
         tn__writer_return(channel->client, writer);
     }
     json_decref(request.body);
     if (outcome.error == TN_OK) {
         *answer = outcome.answer.json;
         return TN_OK;
+    }
+    if (outcome.error == TN_ERROR_DENIED || outcome.error == TN_ERROR_TOO_LARGE) {
+        bool is_login = channel->caller.user != NULL && !channel->caller.has_logged_in;
+        tn__visible_copy(channel->code, sizeof(channel->code),
+                         is_login ? "unauthorized"
+                                  : tn__refusal_code(outcome.answer.status, outcome.answer.json));
     }
     if (outcome.error == TN_ERROR_DENIED) {
         explain_denial(&channel->caller, request.end, &outcome);
@@ -199,16 +241,26 @@ int tn__channel_request(struct tn__channel *channel, struct tn__call_request req
     return tn__why_fail(why, outcome.error, "%s%s", outcome.text, advice);
 }
 
-int tn__client_request(struct tn_client *client, struct tn__call_request request,
-                       tn_time timeout_ns, json_t **answer, struct tn__why why)
+int tn__scope_check(const struct tn__scope *scope)
 {
-    struct tn__channel *channel = tn__channel_take(client);
+    int error = tn__client_check(scope->client, scope->why);
+    return error == TN_OK && atomic_load(scope->is_cancelled)
+               ? tn__why_fail(scope->why, TN_ERROR_CANCELLED, "the call was cancelled")
+               : error;
+}
+
+int tn__client_request(struct tn__scope *scope, struct tn__call_request request, tn_time timeout_ns,
+                       json_t **answer)
+{
+    struct tn__why why = scope->why;
+    struct tn__channel *channel = tn__channel_take(scope->client);
     if (channel == NULL) {
         json_decref(request.body);
         return tn__why_shortage(why, ENOMEM);
     }
-    tn__caller_set_wakes(&channel->caller, client->cancel, -1);
+    tn__caller_set_wakes(&channel->caller, scope->cancel, -1);
     int error = tn__channel_request(channel, request, timeout_ns, answer, why);
+    memcpy(scope->code, channel->code, sizeof(scope->code));
     tn__channel_return(channel);
     if (error == TN_ERROR_TIMEOUT && timeout_ns != 0 && timeout_ns < TN_MILLISECOND) {
         return tn__why_fail(why, error,

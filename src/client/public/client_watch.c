@@ -7,6 +7,7 @@
  * error. It waits until the program has read all of it, which bounds the memory. */
 #define _GNU_SOURCE
 #include <errno.h>
+#include <sched.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
@@ -14,6 +15,7 @@
 
 #include "client/keys/key_watch.h"
 #include "client/public/client_internal.h"
+#include "common/net/openssl_guard.h"
 #include "common/os/clock.h"
 #include "common/os/thread.h"
 
@@ -31,8 +33,10 @@ struct tn_watch {
     struct tn__channel *channel;
     struct tn__key_watch stream;
     pthread_t thread;
-    int stop;                        /* an eventfd: readable after `is_closing` is set */
-    int ready;                       /* an eventfd: readable while `has_batch` */
+    int stop;  /* an eventfd: readable after `is_closing` or `is_cancelled` is set */
+    int ready; /* an eventfd: readable while `has_batch`, and after `is_cancelled` is set */
+    atomic_bool is_cancelled;
+    atomic_uint cancels_running;     /* a thread that has seen `is_cancelled` may close the watch */
     char why[TN_CALL_MESSAGE_BYTES]; /* of the batch's error */
 
     pthread_mutex_t mutex; /* guards the next three */
@@ -43,6 +47,7 @@ struct tn_watch {
 
     struct tn_pair *pair; /* has the bytes of `event` */
     struct tn_watch_event event;
+    const char *code; /* of the last tn_watch_next(); NULL: there was none */
 };
 
 /* ---- The thread ------------------------------------------------------------------------------ */
@@ -82,8 +87,10 @@ static int list_page(struct tn_watch *watch, struct tn__page *page)
     return error;
 }
 
-static int list_keys(struct tn_watch *watch, int64_t revision, tn_time begun_at)
+/* `first` is the answer of a read from `begun_at` on, which chooses the list's revision. */
+static int list_keys(struct tn_watch *watch, const json_t *first, tn_time begun_at)
 {
+    int64_t revision = tn__json_revision(first);
     struct tn__page page = {
         .range = watch->stream.range, .revision = revision, .limit = TN_PAGE_PAIRS_FIRST};
     int error = deliver(watch, (struct batch){.kind = TN_WATCH_LIST_BEGIN, .revision = revision});
@@ -94,7 +101,8 @@ static int list_keys(struct tn_watch *watch, int64_t revision, tn_time begun_at)
     if (error != TN_OK) {
         return error;
     }
-    tn__key_watch_start_after_list(&watch->stream, revision, begun_at);
+    tn__key_watch_start(&watch->stream, revision + 1, revision, tn__json_cluster(first));
+    tn__key_watch_listed(&watch->stream, begun_at);
     return deliver(watch, (struct batch){.kind = TN_WATCH_LIST_END, .revision = revision});
 }
 
@@ -126,9 +134,10 @@ static int follow(struct tn_watch *watch)
     tn__channel_share(watch->channel);
     const struct tn__watch_client *state = &watch->stream.client;
     if (error == TN_OK && state->next == 0) {
-        error = list_keys(watch, tn__json_revision(answer), begun_at);
+        error = list_keys(watch, answer, begun_at);
     } else if (error == TN_OK && state->reported == 0) {
-        tn__key_watch_start(&watch->stream, state->next, tn__json_revision(answer));
+        tn__key_watch_start(&watch->stream, state->next, tn__json_revision(answer),
+                            tn__json_cluster(answer));
     }
     json_decref(answer);
     while (error == TN_OK) {
@@ -152,9 +161,10 @@ static void *run(void *context)
         }
         error = error == TN_ERROR_CLOSED ? TN_ERROR_CANCELLED : error;
         if (deliver(watch, (struct batch){.error = error}) != TN_OK) {
+            tn__openssl_end_thread();
             return NULL;
         }
-        tn__key_watch_start(&watch->stream, 0, 0); /* after TN_ERROR_COMPACTED */
+        tn__key_watch_start(&watch->stream, 0, 0, 0); /* after TN_ERROR_COMPACTED */
     }
 }
 
@@ -197,42 +207,61 @@ static int start(struct tn_watch *watch, struct tn_client *client, int64_t revis
     watch->stream.reads = client->watch_reads;
     watch->stream.reads_mutex = &client->mutex;
     watch->stream.end = TN_TIME_NEVER;
-    tn__key_watch_start(&watch->stream, revision, 0);
+    tn__key_watch_start(&watch->stream, revision, 0, 0);
     tn__caller_set_wakes(watch->stream.caller, watch->stop, client->cancel);
     return tn__thread_start(&watch->thread, run, watch) == TN_OK ? 0 : EAGAIN;
 }
 
-int tn_client_watch(struct tn_client *client, const char *key, bool is_prefix, int64_t revision,
-                    struct tn_watch **watch, char *why, size_t why_size)
+int tn__perform_watch(struct tn__scope *scope, const struct tn_operation *operation,
+                      struct tn_result *result)
 {
-    struct tn__why reason = tn__why_begin(why, why_size);
-    if (watch == NULL) {
-        return tn__why_fail(reason, TN_ERROR_INVALID, "the pointer for the watch is NULL");
+    size_t key_bytes = tn__key_bytes(operation->key, operation->key_bytes);
+    if (operation->key == NULL || (key_bytes == 0 && !operation->is_prefix)) {
+        return tn__why_fail(scope->why, TN_ERROR_INVALID, "the key is empty or NULL");
     }
-    *watch = NULL;
-    if (key == NULL || (*key == '\0' && !is_prefix)) {
-        return tn__why_fail(reason, TN_ERROR_INVALID, "the key is empty or NULL");
-    }
-    if (revision < 0) {
-        return tn__why_fail(reason, TN_ERROR_INVALID,
+    if (operation->revision < 0) {
+        return tn__why_fail(scope->why, TN_ERROR_INVALID,
                             "the revision is negative: give 0 to begin with the present keys");
     }
-    int error = tn__client_check(client, reason);
+    int error = tn__scope_check(scope);
     if (error != TN_OK) {
         return error;
     }
     struct tn_watch *made = calloc(1, sizeof(*made));
     if (made == NULL) {
-        return tn__why_shortage(reason, ENOMEM);
+        return tn__why_shortage(scope->why, ENOMEM);
     }
-    made->stream.range = tn__json_range(key, strlen(key), is_prefix);
-    int shortage = start(made, client, revision);
+    made->stream.range = tn__json_range(operation->key, key_bytes, operation->is_prefix);
+    int shortage = start(made, scope->client, operation->revision);
     if (shortage != 0) {
         free_watch(made);
-        return tn__why_shortage(reason, shortage);
+        return tn__why_shortage(scope->why, shortage);
     }
-    *watch = made;
+    result->watch = made;
     return TN_OK;
+}
+
+int tn_client_watch(struct tn_client *client, const char *key, bool is_prefix, int64_t revision,
+                    struct tn_watch **watch, char *why, size_t why_size)
+{
+    struct tn__scope scope = tn__scope_of(client, tn__why_begin(why, why_size));
+    if (watch == NULL) {
+        return tn__why_fail(scope.why, TN_ERROR_INVALID, "the pointer for the watch is NULL");
+    }
+    const struct tn_operation operation = {
+        .key = key, .is_prefix = is_prefix, .revision = revision};
+    struct tn_result result = {0};
+    int error = tn__perform_watch(&scope, &operation, &result);
+    *watch = result.watch;
+    return error;
+}
+
+static int check_watch(const struct tn_watch *watch, struct tn__why why)
+{
+    int error = tn__client_check(watch->channel->client, why);
+    return error == TN_OK && atomic_load(&watch->is_cancelled)
+               ? tn__why_fail(why, TN_ERROR_CANCELLED, "the watch was cancelled")
+               : error;
 }
 
 /* Make `event` from the next item of the batch. */
@@ -269,27 +298,39 @@ int tn_watch_next(struct tn_watch *watch, tn_time timeout_ns, const struct tn_wa
     }
     *event = NULL;
     const struct tn_client *client = watch->channel->client;
-    if (!tn__client_is_inherited(client)) {
+    if (!tn__client_is_over(client)) {
         (void)tn__http_await(watch->ready, client->cancel, tn__client_deadline(timeout_ns));
     }
-    int error = tn__client_check(client, reason);
+    int error = check_watch(watch, reason);
     if (error != TN_OK) {
+        watch->code = tn__error_code(error, "");
         return error;
     }
     pthread_mutex_lock(&watch->mutex);
     error = watch->has_batch
                 ? read_item(watch, reason)
                 : tn__why_fail(reason, TN_ERROR_TIMEOUT, "no event has come within the time limit");
+    /* After this error the thread no longer uses the channel. */
+    watch->code = tn__error_code(error, error == TN_ERROR_DENIED ? watch->channel->code : "");
     if (error == TN_ERROR_COMPACTED ||
         (error == TN_OK && watch->batch.read_count >= json_array_size(watch->batch.items))) {
         eventfd_t count;
         (void)eventfd_read(watch->ready, &count);
+        /* A cancel sets the flag, then writes. So if the read has taken its write, this sees it. */
+        if (atomic_load(&watch->is_cancelled)) {
+            (void)eventfd_write(watch->ready, 1);
+        }
         watch->has_batch = false;
         pthread_cond_signal(&watch->changed);
     }
     pthread_mutex_unlock(&watch->mutex);
     *event = error == TN_OK ? &watch->event : NULL;
     return error;
+}
+
+const char *tn_watch_code(const struct tn_watch *watch)
+{
+    return watch != NULL && watch->code != NULL ? watch->code : "";
 }
 
 int tn_watch_fd(const struct tn_watch *watch)
@@ -299,9 +340,20 @@ int tn_watch_fd(const struct tn_watch *watch)
 
 bool tn_watch_in_touch(const struct tn_watch *watch)
 {
-    return watch != NULL &&
-           tn__client_check(watch->channel->client, (struct tn__why){0}) == TN_OK &&
+    return watch != NULL && check_watch(watch, (struct tn__why){0}) == TN_OK &&
            tn__clock_now() < watch->stream.in_touch_until;
+}
+
+/* The writes can't fail, so errno stays as it is. */
+void tn_watch_cancel(struct tn_watch *watch)
+{
+    if (watch != NULL && !tn__client_is_inherited(watch->channel->client)) {
+        atomic_fetch_add(&watch->cancels_running, 1);
+        atomic_store(&watch->is_cancelled, true);
+        (void)eventfd_write(watch->stop, 1);
+        (void)eventfd_write(watch->ready, 1);
+        atomic_fetch_sub(&watch->cancels_running, 1);
+    }
 }
 
 void tn_watch_close(struct tn_watch *watch)
@@ -315,5 +367,8 @@ void tn_watch_close(struct tn_watch *watch)
     pthread_mutex_unlock(&watch->mutex);
     (void)eventfd_write(watch->stop, 1);
     pthread_join(watch->thread, NULL);
+    while (atomic_load(&watch->cancels_running) > 0) {
+        (void)sched_yield();
+    }
     free_watch(watch);
 }

@@ -29,28 +29,80 @@ static struct tn_write write_at(const struct changes *changes, size_t index)
     struct tn_write write = {0};
     memcpy(&write, changes->writes + index * changes->write_bytes,
            tn__smaller(changes->write_bytes, sizeof(write)));
+    write.key_bytes = tn__key_bytes(write.key, write.key_bytes);
     return write;
 }
 
 static bool has_condition(const struct tn_write *write)
 {
-    return write->is_conditional && write->revision != TN_IF_ANY;
+    return write->revision == 0 ? write->is_conditional : write->revision != TN_IF_ANY;
+}
+
+/* For a change with a condition. The store gives a missing key the revision 0. */
+static json_int_t expected_revision(const struct tn_write *write)
+{
+    return write->revision == TN_IF_MISSING ? 0 : write->revision;
 }
 
 /* ---- Checks ---------------------------------------------------------------------------------- */
 
-static bool has_unknown_field(const struct changes *changes)
+int tn__sized_check(const struct tn_size *sizes, uint32_t id, const void *items, size_t count,
+                    size_t *bytes, struct tn__why why)
 {
-    for (size_t i = 0; i < changes->count; i++) {
-        const uint8_t *bytes = changes->writes + i * changes->write_bytes;
-        for (size_t at = offsetof(struct tn_write, reserved); at < changes->write_bytes; at++) {
-            bool is_known = at >= offsetof(struct tn_write, ttl_ns) && at < sizeof(struct tn_write);
-            if (!is_known && bytes[at] != 0) {
-                return true;
+    static const struct layout {
+        const char *name;
+        size_t reserved, reserved_end, end;
+    } of_write = {"tn_write", offsetof(struct tn_write, reserved),
+                  offsetof(struct tn_write, ttl_ns), sizeof(struct tn_write)},
+      of_operation = {"tn_operation", offsetof(struct tn_operation, reserved),
+                      offsetof(struct tn_operation, timeout_ns), sizeof(struct tn_operation)};
+    const struct layout *layout = id == TN_ID_tn_write ? &of_write : &of_operation;
+    for (*bytes = 0; sizes != NULL && sizes->id != 0; sizes++) {
+        *bytes = sizes->id == id ? sizes->bytes : *bytes;
+    }
+    if (*bytes == 0) {
+        return tn__why_fail(why, TN_ERROR_INVALID, "the list of sizes lacks struct %s",
+                            layout->name);
+    }
+    for (size_t i = 0; items != NULL && i < count; i++) {
+        for (size_t at = layout->reserved; at < *bytes; at++) {
+            bool is_known = at >= layout->reserved_end && at < layout->end;
+            if (!is_known && ((const uint8_t *)items)[i * *bytes + at] != 0) {
+                return tn__why_fail(
+                    why, TN_ERROR_OLD_LIBRARY,
+                    "a struct %s sets a field that libtenure-client " TN_VERSION_TEXT
+                    " does not have: begin with zeros, or install the version that the "
+                    "program was compiled with",
+                    layout->name);
             }
         }
     }
-    return false;
+    return TN_OK;
+}
+
+static bool covers(const struct tn_write *prefix, const char *key, size_t key_bytes)
+{
+    return key_bytes >= prefix->key_bytes && memcmp(key, prefix->key, prefix->key_bytes) == 0;
+}
+
+/* What is wrong with a change that has `is_prefix`; NULL: nothing. */
+static const char *flaw_of_prefix(const struct tn_write *write, const struct changes *changes)
+{
+    const char *guard = changes->guard.key;
+    if (!write->is_delete || has_condition(write)) {
+        return "is_prefix is only for a deletion without a condition";
+    }
+    if (guard != NULL && covers(write, guard, strlen(guard))) {
+        return "the prefix covers the guard's key, so the deletion would end that lock: use a "
+               "longer prefix, or a lock with another name";
+    }
+    for (size_t i = 0; i < changes->count; i++) {
+        const struct tn_write other = write_at(changes, i);
+        if (!other.is_delete && covers(write, other.key, other.key_bytes)) {
+            return "the prefix covers a key that the same write sets: write each key once";
+        }
+    }
+    return NULL;
 }
 
 /* What is wrong with a change; NULL: nothing. */
@@ -58,9 +110,6 @@ static const char *flaw_of(const struct tn_write *write, const struct tn__write_
 {
     if (write->value == NULL && write->value_bytes > 0) {
         return "the value is NULL, but has a length";
-    }
-    if (write->revision != 0 && !write->is_conditional) {
-        return "a revision is given: set is_conditional, too";
     }
     if (write->is_delete) {
         return write->value_bytes > 0 || write->ends_with_guard || write->ttl_ns != 0
@@ -79,40 +128,49 @@ static const char *flaw_of(const struct tn_write *write, const struct tn__write_
     if (guard->key == NULL) {
         return write->ends_with_guard ? "ends_with_guard needs a guard" : NULL;
     }
-    return tn__write_guard_has_in_queue(guard, write->key, strlen(write->key))
+    return tn__write_guard_has_in_queue(guard, write->key, write->key_bytes)
                ? "a key below the guard's name would count as a waiter of that lock: give the key "
                  "or the lock another name"
                : NULL;
 }
 
-/* `keys` has the keys of the earlier changes, and gets this one. */
+/* `keys` has the keys of the earlier changes in base64, and gets this one. */
 static int check_write(const struct changes *changes, size_t index, json_t *keys,
                        struct tn__why why)
 {
     const struct tn_write write = write_at(changes, index);
-    if (write.key == NULL || *write.key == '\0') {
-        return tn__why_fail(why, TN_ERROR_INVALID, "the key is empty or NULL");
+    if (write.key_bytes == 0) {
+        return tn__why_fail(why, TN_ERROR_INVALID, "the key is empty or NULL%s",
+                            write.is_prefix ? ": an empty prefix would delete all keys" : "");
     }
-    if (write.revision < TN_IF_ANY) {
+    if (write.revision < TN_IF_MISSING) {
         return tn__why_fail(
             why, TN_ERROR_INVALID,
             "the revision of the condition is %lld: give a revision, TN_IF_MISSING or TN_IF_ANY",
             (long long)write.revision);
     }
-    const char *flaw = json_object_get(keys, write.key) != NULL
-                           ? "the write names this key twice: leave one change out"
-                           : flaw_of(&write, &changes->guard);
-    if (flaw != NULL) {
-        return tn__why_fail(why, TN_ERROR_INVALID, "key \"%.300s\": %s", write.key, flaw);
+    const char *flaw = flaw_of(&write, &changes->guard);
+    flaw = flaw == NULL && write.is_prefix ? flaw_of_prefix(&write, changes) : flaw;
+    if (flaw == NULL && changes->count > 1) {
+        json_t *key = tn__json_encode(write.key, write.key_bytes);
+        if (json_object_set_new_nocheck(keys, json_string_value(key), key) != 0) {
+            return tn__why_shortage(why, ENOMEM);
+        }
+        flaw = json_object_size(keys) <= index
+                   ? "the write names this key twice: leave one change out"
+                   : NULL;
     }
-    return json_object_set_new_nocheck(keys, write.key, json_null()) == 0
-               ? TN_OK
-               : tn__why_shortage(why, ENOMEM);
+    return flaw == NULL ? TN_OK
+                        : tn__why_fail(why, TN_ERROR_INVALID, "key \"%.*s\": %s",
+                                       (int)tn__smaller(write.key_bytes, 300), write.key, flaw);
 }
 
 static int check_changes(const struct changes *changes, struct tn__why why)
 {
-    json_t *keys = json_object();
+    if (changes->writes == NULL && changes->count > 0) {
+        return tn__why_fail(why, TN_ERROR_INVALID, "the changes are NULL, but have a count");
+    }
+    json_t *keys = changes->count > 1 ? json_object() : NULL;
     size_t bytes = 0;
     int error = TN_OK;
     for (size_t i = 0; i < changes->count && error == TN_OK; i++) {
@@ -136,20 +194,21 @@ static json_t *make_operation(const struct tn_write *write, int64_t lease)
 {
     if (write->is_delete) {
         return json_pack("{s:o}", "request_delete_range",
-                         tn__json_range(write->key, strlen(write->key), false));
+                         tn__json_range(write->key, write->key_bytes, write->is_prefix));
     }
     return json_pack("{s:o}", "request_put",
-                     tn__json_put(write->key, write->value != NULL ? write->value : "",
-                                  write->value_bytes, write->ends_with_guard ? lease : 0));
+                     tn__json_put(write->key, write->key_bytes,
+                                  write->value != NULL ? write->value : "", write->value_bytes,
+                                  write->ends_with_guard ? lease : 0));
 }
 
 static bool add_condition(const struct tn_write *write, json_t *compare, json_t *failure)
 {
-    json_t *key = tn__json_encode(write->key, strlen(write->key));
+    json_t *key = tn__json_encode(write->key, write->key_bytes);
     bool is_added =
         json_array_append_new(compare, json_pack("{s:O, s:s, s:s, s:I}", "key", key, "target",
                                                  "MOD", "result", "EQUAL", "mod_revision",
-                                                 (json_int_t)write->revision)) == 0 &&
+                                                 expected_revision(write))) == 0 &&
         json_array_append_new(
             failure, json_pack("{s:{s:O, s:b}}", "request_range", "key", key, "keys_only", 1)) == 0;
     json_decref(key);
@@ -181,7 +240,7 @@ static json_t *make_transaction(const struct changes *changes, struct tn__ttl_le
 }
 
 /* The error of a transaction whose branch "failure" has these responses. */
-static int explain_failure(const struct changes *changes, const json_t *responses,
+static int explain_failure(const struct changes *changes, const json_t *responses, size_t *conflict,
                            struct tn__why why)
 {
     size_t next = 0;
@@ -200,10 +259,12 @@ static int explain_failure(const struct changes *changes, const json_t *response
         }
         const json_t *range = json_object_get(json_array_get(responses, next++), "response_range");
         const json_t *pair = json_array_get(json_object_get(range, "kvs"), 0);
-        if (tn__json_integer(pair, "mod_revision") != write.revision) {
-            return tn__why_fail(why, TN_ERROR_CONFLICT,
-                                "the key \"%s\" does not have the expected revision: read it again",
-                                write.key);
+        if (tn__json_integer(pair, "mod_revision") != expected_revision(&write)) {
+            *conflict = i;
+            return tn__why_fail(
+                why, TN_ERROR_CONFLICT,
+                "the key \"%.*s\" does not have the expected revision: read it again",
+                (int)write.key_bytes, write.key);
         }
     }
     return tn__why_fail(why, TN_ERROR_CONFLICT, "a condition does not hold: read the keys again");
@@ -212,23 +273,23 @@ static int explain_failure(const struct changes *changes, const json_t *response
 /* ---- Sending --------------------------------------------------------------------------------- */
 
 /* The body of `write` is borrowed. TN_ERROR_NOT_FOUND: a lease has expired before the write. */
-static int grant_and_write(struct tn_client *client, struct tn__call_request write,
-                           struct tn__ttl_leases *leases, tn_time timeout_ns, json_t **answer,
-                           struct tn__why why)
+static int grant_and_write(struct tn__scope *scope, struct tn__call_request write,
+                           struct tn__ttl_leases *leases, tn_time timeout_ns, json_t **answer)
 {
     while (leases->granted < leases->count) {
         const struct tn__call_request grant = {.path = "/v3/lease/grant",
                                                .body = tn__ttl_leases_next_grant(leases),
                                                .call_end = write.call_end};
         json_t *granted = NULL;
-        int error = tn__client_request(client, grant, timeout_ns, &granted, why);
+        int error = tn__client_request(scope, grant, timeout_ns, &granted);
         json_decref(granted);
         if (error != TN_OK && error != TN_ERROR_CONFLICT) {
             return error;
         }
     }
     json_incref(write.body);
-    return tn__client_request(client, write, timeout_ns, answer, tn__why_begin(why.text, why.size));
+    (void)tn__why_begin(scope->why.text, scope->why.size);
+    return tn__client_request(scope, write, timeout_ns, answer);
 }
 
 /* The revocations have a channel that no cancellation ends. It is taken after the grant, so it has
@@ -244,10 +305,10 @@ static void revoke_leases(struct tn_client *client, struct tn__ttl_leases *lease
 }
 
 /* As tn__client_request(), for a write with leases. */
-static int send_with_leases(struct tn_client *client, struct tn__call_request write,
-                            struct tn__ttl_leases *leases, tn_time timeout_ns, json_t **answer,
-                            struct tn__why why)
+static int send_with_leases(struct tn__scope *scope, struct tn__call_request write,
+                            struct tn__ttl_leases *leases, tn_time timeout_ns, json_t **answer)
 {
+    struct tn_client *client = scope->client;
     tn_time round_ns = client->options.timeout;
     tn_time limit_ns = timeout_ns != 0 ? timeout_ns : round_ns;
     tn_time cleanup_ns = tn__ttl_cleanup_ns(limit_ns, round_ns);
@@ -255,9 +316,9 @@ static int send_with_leases(struct tn_client *client, struct tn__call_request wr
     write.call_end = end - cleanup_ns;
     int error;
     do {
-        error = grant_and_write(client, write, leases, timeout_ns, answer, why);
+        error = grant_and_write(scope, write, leases, timeout_ns, answer);
         if (error == TN_OK ? !tn__json_flag(*answer, "succeeded") : error != TN_ERROR_UNKNOWN) {
-            bool is_cancelled = atomic_load(&client->is_cancelled);
+            bool is_cancelled = atomic_load(scope->is_cancelled);
             revoke_leases(client, leases,
                           is_cancelled ? tn__smaller(end, tn__clock_now() + cleanup_ns) : end);
         }
@@ -265,72 +326,87 @@ static int send_with_leases(struct tn_client *client, struct tn__call_request wr
     json_decref(write.body);
     return error != TN_ERROR_NOT_FOUND
                ? error
-               : tn__why_fail(why, TN_ERROR_TIMEOUT,
+               : tn__why_fail(scope->why, TN_ERROR_TIMEOUT,
                               "the TTL has passed before the write reached the store");
 }
 
-/* The caller releases `*answer`, which may be NULL. */
-static int send_changes(struct tn_client *client, const struct changes *changes, tn_time timeout_ns,
-                        json_t **answer, struct tn__why why)
+static int send_changes(struct tn__scope *scope, const struct changes *changes, tn_time timeout_ns,
+                        struct tn_result *result)
 {
-    *answer = NULL;
-    int error = check_changes(changes, why);
-    error = error == TN_OK ? tn__client_check(client, why) : error;
+    int error = check_changes(changes, scope->why);
+    error = error == TN_OK ? tn__scope_check(scope) : error;
     if (error != TN_OK) {
         return error;
     }
+    json_t *answer = NULL;
     struct tn__ttl_leases leases = {0};
     const struct tn__call_request request = {
         .path = "/v3/kv/txn", .body = make_transaction(changes, &leases), .is_once = true};
     error = leases.count > 0 && request.body != NULL
-                ? send_with_leases(client, request, &leases, timeout_ns, answer, why)
-                : tn__client_request(client, request, timeout_ns, answer, why);
+                ? send_with_leases(scope, request, &leases, timeout_ns, &answer)
+                : tn__client_request(scope, request, timeout_ns, &answer);
     tn__ttl_leases_free(&leases);
-    return error != TN_OK || tn__json_flag(*answer, "succeeded")
-               ? error
-               : explain_failure(changes, json_object_get(*answer, "responses"), why);
+    const json_t *responses = json_object_get(answer, "responses");
+    if (error == TN_OK && !tn__json_flag(answer, "succeeded")) {
+        error = explain_failure(changes, responses, &result->conflict, scope->why);
+    } else if (error == TN_OK) {
+        result->revision = tn__json_revision(answer);
+        for (size_t i = 0; i < json_array_size(responses); i++) {
+            const json_t *one =
+                json_object_get(json_array_get(responses, i), "response_delete_range");
+            result->deleted += tn__json_integer(one, "deleted");
+        }
+    }
+    json_decref(answer);
+    return error;
 }
 
-static int send_change(struct tn_client *client, const struct tn_write *write, tn_time timeout_ns,
-                       json_t **answer, struct tn__why why)
+/* `write_bytes` is the size of the operation's changes. A guard may come from another process. */
+static int write_sized(struct tn__scope *scope, const struct tn_operation *operation,
+                       size_t write_bytes, struct tn_result *result)
 {
-    const struct changes changes = {
-        .writes = (const uint8_t *)write, .write_bytes = sizeof(*write), .count = 1};
-    return send_changes(client, &changes, timeout_ns, answer, why);
+    const struct tn_guard *guard = operation->guard;
+    struct changes changes = {.writes = (const uint8_t *)operation->writes,
+                              .write_bytes = write_bytes,
+                              .count = operation->count};
+    if (guard != NULL) {
+        if (guard->token <= 0 || guard->lease == 0 ||
+            memchr(guard->key, 0, sizeof(guard->key)) == NULL || strchr(guard->key, '/') == NULL) {
+            return tn__why_fail(scope->why, TN_ERROR_INVALID,
+                                "the guard is not from tn_lock_guard()");
+        }
+        changes.guard = (struct tn__write_guard){.key = guard->key, .token = guard->token};
+        changes.lease = guard->lease;
+    }
+    return send_changes(scope, &changes, operation->timeout_ns, result);
 }
 
 /* ---- The calls ------------------------------------------------------------------------------- */
+
+int tn__perform_write(struct tn__scope *scope, const struct tn_operation *operation,
+                      struct tn_result *result)
+{
+    return write_sized(scope, operation, sizeof(struct tn_write), result);
+}
 
 int tn_client_write_sized(const struct tn_size *sizes, struct tn_client *client,
                           const struct tn_write *writes, size_t count, const struct tn_lock *guard,
                           tn_time timeout_ns, int64_t *revision, char *why, size_t why_size)
 {
-    struct tn__why reason = tn__why_begin(why, why_size);
-    struct changes changes = {.writes = (const uint8_t *)writes, .count = count};
-    for (; sizes != NULL && sizes->id != 0; sizes++) {
-        changes.write_bytes =
-            sizes->id == tn_client_sizes[0].id ? sizes->bytes : changes.write_bytes;
+    struct tn__scope scope = tn__scope_of(client, tn__why_begin(why, why_size));
+    struct tn_operation operation = {.writes = writes, .count = count, .timeout_ns = timeout_ns};
+    struct tn_result result = {0};
+    struct tn_guard grant;
+    size_t write_bytes;
+    int error = tn__sized_check(sizes, TN_ID_tn_write, writes, count, &write_bytes, scope.why);
+    if (error == TN_OK && guard != NULL) {
+        error = tn_lock_guard(guard, &grant, why, why_size);
+        operation.guard = &grant;
     }
-    if (changes.write_bytes == 0) {
-        return tn__why_fail(reason, TN_ERROR_INVALID, "the list of sizes lacks struct tn_write");
-    }
-    if (writes == NULL && count > 0) {
-        return tn__why_fail(reason, TN_ERROR_INVALID, "the changes are NULL, but have a count");
-    }
-    if (has_unknown_field(&changes)) {
-        return tn__why_fail(reason, TN_ERROR_OLD_LIBRARY,
-                            "a struct tn_write sets a field that libtenure-client " TN_VERSION_TEXT
-                            " does not have: begin with zeros, or install the version that the "
-                            "program was compiled with");
-    }
-    json_t *answer = NULL;
-    int error =
-        guard != NULL ? tn__lock_write_guard(guard, &changes.guard, &changes.lease, reason) : TN_OK;
-    error = error == TN_OK ? send_changes(client, &changes, timeout_ns, &answer, reason) : error;
+    error = error == TN_OK ? write_sized(&scope, &operation, write_bytes, &result) : error;
     if (error == TN_OK && revision != NULL) {
-        *revision = tn__json_revision(answer);
+        *revision = result.revision;
     }
-    json_decref(answer);
     return error;
 }
 
@@ -339,28 +415,26 @@ int tn_client_put(struct tn_client *client, const char *key, const void *value, 
                   size_t why_size)
 {
     const struct tn_write write = {key, value, value_bytes, if_revision, .is_conditional = true};
-    json_t *answer;
-    int error = send_change(client, &write, timeout_ns, &answer, tn__why_begin(why, why_size));
+    struct tn__scope scope = tn__scope_of(client, tn__why_begin(why, why_size));
+    const struct tn_operation operation = {.writes = &write, .count = 1, .timeout_ns = timeout_ns};
+    struct tn_result result = {0};
+    int error = tn__perform_write(&scope, &operation, &result);
     if (error == TN_OK && revision != NULL) {
-        *revision = tn__json_revision(answer);
+        *revision = result.revision;
     }
-    json_decref(answer);
     return error;
 }
 
 int tn_client_delete(struct tn_client *client, const char *key, int64_t if_revision,
                      tn_time timeout_ns, char *why, size_t why_size)
 {
-    struct tn__why reason = tn__why_begin(why, why_size);
+    struct tn__scope scope = tn__scope_of(client, tn__why_begin(why, why_size));
     const struct tn_write write = {
         .key = key, .revision = if_revision, .is_conditional = true, .is_delete = true};
-    json_t *answer;
-    int error = send_change(client, &write, timeout_ns, &answer, reason);
-    const json_t *response = json_array_get(json_object_get(answer, "responses"), 0);
-    if (error == TN_OK &&
-        tn__json_integer(json_object_get(response, "response_delete_range"), "deleted") == 0) {
-        error = tn__why_fail(reason, TN_ERROR_NOT_FOUND, "there is no key \"%s\"", key);
-    }
-    json_decref(answer);
-    return error;
+    const struct tn_operation operation = {.writes = &write, .count = 1, .timeout_ns = timeout_ns};
+    struct tn_result result = {0};
+    int error = tn__perform_write(&scope, &operation, &result);
+    return error == TN_OK && result.deleted == 0
+               ? tn__why_fail(scope.why, TN_ERROR_NOT_FOUND, "there is no key \"%s\"", key)
+               : error;
 }

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "client/calls/login.h"
+#include "common/base/plain.h"
 
 #define DAY_NS (86400 * TN_SECOND)
 #define PRIORITY_MAX 15
@@ -75,9 +76,6 @@ static bool read_list(struct setting *settings, size_t count, const char *const 
             return false;
         }
     }
-    for (size_t i = 0; i < count; i++) {
-        read_variable(&settings[i], settings[i].variable);
-    }
     return true;
 }
 
@@ -110,16 +108,6 @@ static bool read_switch(const struct setting *setting, bool *on, struct tn__text
     char reason[TN_FLAG_WHY_BYTES];
     return setting->value == NULL || tn__flag_parse_switch(setting->value, on, reason) ||
            refuse(setting, reason, why);
-}
-
-/* A lack of memory is left to the request that follows. */
-static bool is_utf8(const char *text)
-{
-    json_error_t error;
-    json_t *string = json_pack_ex(&error, 0, "s", text);
-    bool is_valid = string != NULL || strstr(error.text, "UTF-8") == NULL;
-    json_decref(string);
-    return is_valid;
 }
 
 /* ---- A client -------------------------------------------------------------------------------- */
@@ -174,7 +162,7 @@ static bool read_login(const struct setting *user, const struct setting *file, c
     if (password == line && !read_password(file, line, why)) {
         return false;
     }
-    if (!is_utf8(user->value) || !is_utf8(password)) {
+    if (!tn__is_utf8(user->value) || !tn__is_utf8(password)) {
         return refuse(user, "the name and the password must be UTF-8", why);
     }
     json_t *body = json_pack("{s:s%, s:s}", "name", user->value, name_bytes, "password", password);
@@ -209,7 +197,7 @@ static bool copy_paths(struct tn__client_options *options)
 int tn__client_options_read(struct tn__client_options *options, const char *const *list,
                             struct tn__text *why)
 {
-    enum { ENDPOINTS, TIMEOUT, CA, CERT, KEY, CLUSTER_KEY, USER, PASSWORD, COUNT };
+    enum { ENDPOINTS, TIMEOUT, CA, CERT, KEY, CLUSTER_KEY, USER, PASSWORD, ISOLATED, COUNT };
     struct setting settings[COUNT] = {
         [ENDPOINTS] = {.name = "endpoints", .variable = "TENURE_ENDPOINTS"},
         [TIMEOUT] = {.name = "timeout", .variable = "TENURE_TIMEOUT"},
@@ -219,28 +207,38 @@ int tn__client_options_read(struct tn__client_options *options, const char *cons
         [CLUSTER_KEY] = {.name = "cluster-key-file", .variable = "TENURE_CLUSTER_KEY_FILE"},
         [USER] = {.name = "user", .variable = "TENURE_USER"},
         [PASSWORD] = {.name = "password-file", .variable = "TENURE_PASSWORD_FILE"},
+        [ISOLATED] = {.name = "isolated", .is_switch = true},
     };
+    bool is_isolated = false;
     options->timeout = 5 * TN_SECOND;
     if (!read_list(settings, COUNT, list, why) ||
-        !read_endpoints(&settings[ENDPOINTS], &options->endpoints, why) ||
+        !read_switch(&settings[ISOLATED], &is_isolated, why)) {
+        return TN_ERROR_INVALID;
+    }
+    for (size_t i = 0; i < COUNT && !is_isolated; i++) {
+        read_variable(&settings[i], settings[i].variable);
+    }
+    read_variable(&settings[CA], is_isolated ? NULL : "TENURE_CACERT");
+    if (!read_endpoints(&settings[ENDPOINTS], &options->endpoints, why) ||
         !read_duration(&settings[TIMEOUT], 1, &options->timeout, why) ||
         !read_login(&settings[USER], &settings[PASSWORD], &options->login, why)) {
         return TN_ERROR_INVALID;
     }
-    if ((settings[CERT].value == NULL) != (settings[KEY].value == NULL)) {
-        tn__text_add(why, "the options cert and key belong together");
+    if (settings[CERT].value == NULL && settings[KEY].value != NULL) {
+        tn__text_add(why, "the option key needs the option cert");
         return TN_ERROR_INVALID;
     }
-    read_variable(&settings[CA], "TENURE_CACERT");
     struct tn__caller caller = {.on_warning = options->on_warning, .data = options->data};
     caller.tls = (struct tn__http_tls){
         .ca_file = settings[CA].value,
         .certificate_file = settings[CERT].value,
-        .key_file = settings[KEY].value,
+        .key_file = settings[settings[KEY].value != NULL ? KEY : CERT].value,
         .cluster_key_file = settings[CERT].value == NULL ? settings[CLUSTER_KEY].value : NULL,
         .is_in_library = true,
     };
-    tn__caller_find_credentials(&caller, &options->endpoints);
+    if (!is_isolated) {
+        tn__caller_find_credentials(&caller, &options->endpoints);
+    }
     options->tls = caller.tls;
     if (!copy_paths(options) || (settings[USER].value != NULL && options->login == NULL)) {
         tn__text_add(why, "out of memory");
@@ -261,7 +259,8 @@ void tn__client_options_free(struct tn__client_options *options)
 
 bool tn__lock_name_accept(const char *name, struct tn__text *why)
 {
-    if (name == NULL || *name == '\0' || strlen(name) > TN_LOCK_NAME_BYTES_MAX || !is_utf8(name)) {
+    if (name == NULL || *name == '\0' || strlen(name) > TN_LOCK_NAME_BYTES_MAX ||
+        !tn__is_utf8(name)) {
         tn__text_add(why, "the name of a lock has 1 to %d bytes of UTF-8", TN_LOCK_NAME_BYTES_MAX);
         return false;
     }
@@ -271,13 +270,14 @@ bool tn__lock_name_accept(const char *name, struct tn__text *why)
 bool tn__lock_options_read(struct tn__keeper_options *options, const char *name,
                            const char *const *list, struct tn__text *why)
 {
-    enum { DURABLE, SHARED, LIMIT, TTL, MARGIN, LABEL, TABLE, PRIORITY, COUNT };
+    enum { DURABLE, SHARED, LIMIT, TTL, MARGIN, UNTIL_DEADLINE, LABEL, TABLE, PRIORITY, COUNT };
     struct setting settings[COUNT] = {
         [DURABLE] = {.name = "durable", .is_switch = true},
         [SHARED] = {.name = "shared", .is_switch = true},
         [LIMIT] = {.name = "limit"},
         [TTL] = {.name = "ttl"},
         [MARGIN] = {.name = "margin"},
+        [UNTIL_DEADLINE] = {.name = "until-deadline", .is_switch = true},
         [LABEL] = {.name = "label"},
         [TABLE] = {.name = "table"},
         [PRIORITY] = {.name = "priority"},
@@ -287,6 +287,7 @@ bool tn__lock_options_read(struct tn__keeper_options *options, const char *name,
     if (!tn__lock_name_accept(name, why) || !read_list(settings, COUNT, list, why) ||
         !read_switch(&settings[DURABLE], &options->is_durable, why) ||
         !read_switch(&settings[SHARED], &is_shared, why) ||
+        !read_switch(&settings[UNTIL_DEADLINE], &options->until_deadline, why) ||
         !read_number(&settings[LIMIT], 1, TN_DURABLE_LIMIT_MAX, &limit, why) ||
         !read_number(&settings[PRIORITY], 0, PRIORITY_MAX, &options->priority, why) ||
         !read_duration(&settings[TTL], 10, &options->ttl_ns, why) ||
@@ -311,6 +312,15 @@ bool tn__lock_options_read(struct tn__keeper_options *options, const char *name,
                       "leave this option out for a lock with durable, shared or limit", why);
     }
     return true;
+}
+
+bool tn__holder_options_read(const char **table, const char *const *list, struct tn__text *why)
+{
+    struct setting setting = {.name = "table"};
+    bool is_read = read_list(&setting, 1, list, why);
+    *table = setting.value;
+    return is_read && (*table == NULL || (**table != '\0' && strlen(*table) <= NAME_MAX) ||
+                       refuse(&setting, "write the name of a table", why));
 }
 
 /* ---- A registration -------------------------------------------------------------------------- */

@@ -28,6 +28,9 @@ bool tn__lock_name_accept(const char *name, struct tn__text *why);
 bool tn__lock_options_read(struct tn__keeper_options *options, const char *name,
                            const char *const *list, struct tn__text *why);
 
+/* Read the option of a search for holders. `*table` points into `list`, or is NULL. */
+bool tn__holder_options_read(const char **table, const char *const *list, struct tn__text *why);
+
 /* Read the options of a registration. Without the option, `*ttl_ns` stays. */
 bool tn__registration_options_read(tn_time *ttl_ns, const char *const *list, struct tn__text *why);
 

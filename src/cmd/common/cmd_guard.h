@@ -61,6 +61,7 @@
 /* No option changes G1 or G2. */
 struct tn__guard_options {
     tn_time linger_ns;         /* G3; TN_TIME_NEVER: no limit */
+    bool may_end_leftovers;    /* G3: the user has chosen `linger_ns`, so its end is no failure */
     bool signals_only_command; /* tn__guard_signal() leaves out the rest of the group */
 };
 
@@ -82,7 +83,6 @@ struct tn__guard_lease {
     char key_suffix[TN_DURABLE_SUFFIX_BYTES]; /* follows TENURE_LOCK_NAME; "": a plain lock */
     char endpoint[TN_GUARD_ENDPOINT_BYTES];
     char table[TN_NAME_BYTES_MAX + 1];
-    bool has_former_names; /* also as TENURE_TOKEN and TENURE_ENDPOINT */
 };
 
 enum tn__guard_report_kind {
@@ -105,6 +105,7 @@ struct tn__guard_report {
     uint32_t cause;
     int32_t status;
     int32_t pid;
+    uint32_t is_cut_short; /* 1: G3 has ended processes, at a time that the user has not chosen */
 };
 
 /* G7. `run` works on the guardian's copy of the memory as of tn__guard_open(), in which the words

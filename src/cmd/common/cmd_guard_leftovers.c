@@ -54,14 +54,13 @@ void tn__leftovers_find(struct tn__leftovers *leftovers)
     (void)closedir(folder);
 }
 
-void tn__leftovers_print(const struct tn__leftovers *leftovers, const char *advice)
+void tn__leftovers_print(const struct tn__leftovers *leftovers)
 {
     for (size_t i = 0; i < leftovers->count; i++) {
         char name[128];
         tn__cmd_visible(name, sizeof(name), leftovers->items[i].name);
-        tn__cmd_print(stderr, "%stenure: ended process %d (%s), which the command left behind%s\n",
-                      tn__journal_stderr(TN_LEVEL_WARNING), (int)leftovers->items[i].pid, name,
-                      advice);
+        tn__cmd_print(stderr, "%stenure: ended process %d (%s), which the command left behind\n",
+                      tn__journal_stderr(TN_LEVEL_WARNING), (int)leftovers->items[i].pid, name);
     }
 }
 

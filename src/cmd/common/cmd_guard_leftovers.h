@@ -27,8 +27,8 @@ void tn__leftovers_add(struct tn__leftovers *leftovers, pid_t pid);
 /* Add all descendants of this process that have not ended. */
 void tn__leftovers_find(struct tn__leftovers *leftovers);
 
-/* Name each process on standard error, with `advice` at the end of its line. */
-void tn__leftovers_print(const struct tn__leftovers *leftovers, const char *advice);
+/* Name each process on standard error. */
+void tn__leftovers_print(const struct tn__leftovers *leftovers);
 
 void tn__leftovers_free(struct tn__leftovers *leftovers);
 

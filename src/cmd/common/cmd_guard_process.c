@@ -88,7 +88,9 @@ static void report(const struct guardian *guardian, uint32_t kind)
     struct tn__guard_report report = {.kind = kind,
                                       .cause = guardian->cause,
                                       .status = guardian->status,
-                                      .pid = guardian->command};
+                                      .pid = guardian->command,
+                                      .is_cut_short = guardian->leftovers.count > 0 &&
+                                                      !guardian->options.may_end_leftovers};
     ssize_t written = write(guardian->reports, &report, sizeof(report));
     tn_maybe(written == (ssize_t)sizeof(report)); /* the tool may be dead */
 }
@@ -115,10 +117,6 @@ static void set_variables(const struct tn__guard_lease *lease)
     setenv("TENURE_LOCK_TOKEN", token, 1);
     setenv("TENURE_LOCK_ENDPOINT", lease->endpoint, 1);
     setenv("TENURE_LOCK_TABLE", lease->table, 1);
-    if (lease->has_former_names) {
-        setenv("TENURE_TOKEN", token, 1);
-        setenv("TENURE_ENDPOINT", lease->endpoint, 1);
-    }
 }
 
 static struct tn__guard_group group_of(const struct guardian *guardian)
@@ -243,6 +241,18 @@ static void pass_signal(const struct guardian *guardian, int number)
     }
 }
 
+static void limit_linger(struct guardian *guardian)
+{
+    tn_time limit = tn__clock_now() + TN_GUARD_LINGER_NS;
+    if (guardian->state == RUNNING && guardian->options.linger_ns > TN_GUARD_LINGER_NS) {
+        guardian->options.linger_ns = TN_GUARD_LINGER_NS;
+        guardian->options.may_end_leftovers = false;
+    } else if (guardian->state == LINGERING && guardian->linger_until > limit) {
+        guardian->linger_until = limit;
+        guardian->options.may_end_leftovers = false;
+    }
+}
+
 static void obey(struct guardian *guardian, const struct tn__guard_order *order)
 {
     switch (order->kind) {
@@ -264,9 +274,7 @@ static void obey(struct guardian *guardian, const struct tn__guard_order *order)
         pass_signal(guardian, order->number);
         break;
     case TN_GUARD_LIMIT_LINGER:
-        guardian->options.linger_ns = tn__smaller(guardian->options.linger_ns, TN_GUARD_LINGER_NS);
-        guardian->linger_until =
-            tn__smaller(guardian->linger_until, tn__clock_now() + TN_GUARD_LINGER_NS);
+        limit_linger(guardian);
         break;
     default:
         tn_assert(false); /* the tool gives no other order */
@@ -439,9 +447,7 @@ static void guard(struct guardian *guardian)
             act(guardian);
         }
     }
-    tn__leftovers_print(&guardian->leftovers,
-                        guardian->cause == TN_GUARD_ITSELF ? ". See --linger" : "");
-    tn__leftovers_free(&guardian->leftovers);
+    tn__leftovers_print(&guardian->leftovers);
 }
 
 /* Copies of the words, in memory of their own. */
@@ -561,6 +567,7 @@ _Noreturn void tn__guard_process(int orders, int reports, char *const *argv, con
     sigprocmask(SIG_SETMASK, &blocked, NULL);
     guard(&guardian);
     report(&guardian, TN_GUARD_GONE);
+    tn__leftovers_free(&guardian.leftovers);
     if (release != NULL) {
         release_after_tool(&guardian, release);
     }

@@ -12,14 +12,6 @@
 
 #define DAY_NS (86400 * TN_SECOND)
 
-const char *const tn__run_workloads[] = {
-    [TN_WORKLOAD_NODE] = "node",       [TN_WORKLOAD_LEASE] = "lease",
-    [TN_WORKLOAD_LOG] = "log",         [TN_WORKLOAD_STORE] = "store",
-    [TN_WORKLOAD_MEMBERS] = "members", [TN_WORKLOAD_RECOVERY] = "recovery",
-    [TN_WORKLOAD_JOBS] = "jobs",       [TN_WORKLOAD_CALM] = "calm",
-    [TN_WORKLOAD_DAY] = "day",         [TN_WORKLOAD_WRITES] = "writes",
-};
-
 static const struct tn__flag option_table[] = {
     TN_FLAG(NUMBER, "seed", "the first seed; the same seed gives the same run", .fallback = "1"),
     TN_FLAG(NUMBER, "seeds", "how many seeds, one after the other", .fallback = "1", .least = 1,

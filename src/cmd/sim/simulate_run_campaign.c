@@ -23,6 +23,14 @@
 /* From so many seeds on, a fault that never happened is a failure of the campaign. */
 #define CAMPAIGN_SEEDS_MIN 500U
 
+const char *const tn__run_workloads[] = {
+    [TN_WORKLOAD_NODE] = "node",       [TN_WORKLOAD_LEASE] = "lease",
+    [TN_WORKLOAD_LOG] = "log",         [TN_WORKLOAD_STORE] = "store",
+    [TN_WORKLOAD_MEMBERS] = "members", [TN_WORKLOAD_RECOVERY] = "recovery",
+    [TN_WORKLOAD_JOBS] = "jobs",       [TN_WORKLOAD_CALM] = "calm",
+    [TN_WORKLOAD_DAY] = "day",         [TN_WORKLOAD_WRITES] = "writes",
+};
+
 /* The other totals, as text and as JSON. */
 #define COUNTS (TN_RUN_ANSWERS + 1U)
 static const char *const count_names[COUNTS][2] = {{"tenures", "tenures"},

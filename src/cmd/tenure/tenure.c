@@ -6,12 +6,13 @@
 #include <tenure/version.h>
 
 #include "common/base/assert.h"
+#include "cmd/common/cmd_passwords.h"
 #include "cmd/common/cmd_signals.h"
 #include "cmd/tenure/access/tool_auth.h"
 #include "cmd/tenure/calls/tool_output.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/tool.h"
-#include "cmd/tenure/tool_former.h"
+#include "common/base/plain.h"
 #include "common/node_os/standard_streams.h"
 #include "common/os/journal.h"
 
@@ -55,8 +56,6 @@ static void hint_at_backups(struct tn__flags *options, int argc, char **argv)
 static bool take_name(struct tn__tool *tool)
 {
     tool->name = tool->options.arguments[0];
-    json_t *text = json_string(tool->name); /* NULL: bytes that are not UTF-8 */
-    json_decref(text);
     size_t bytes = strlen(tool->name);
     if (bytes == 0 || bytes > TN_LOCK_NAME_BYTES_MAX) {
         tn__tool_fail(tool, TN_CMD_USAGE, "usage",
@@ -64,10 +63,11 @@ static bool take_name(struct tn__tool *tool)
                       TN_LOCK_NAME_BYTES_MAX, bytes);
         return false;
     }
-    if (text == NULL) {
+    if (!tn__is_utf8(tool->name)) {
         tn__tool_fail(tool, TN_CMD_USAGE, "usage", "the name of a lock must be UTF-8");
+        return false;
     }
-    return text != NULL;
+    return true;
 }
 
 /* Would a member with bad links accept this command? It could then answer from stale state, or pass
@@ -163,7 +163,7 @@ static int show_version(struct tn__tool *tool)
     return TN_CMD_DONE;
 }
 
-static int run(struct tn__tool *tool, const struct tn__former *former)
+static int run(struct tn__tool *tool)
 {
     static int (*const commands[])(struct tn__tool *) = {
         [TN_TOOL_LOCK] = tn__tool_lock,
@@ -204,9 +204,7 @@ static int run(struct tn__tool *tool, const struct tn__former *former)
         [TN_TOOL_ROLE] = tn__tool_role,
         [TN_TOOL_VERSION] = show_version,
     };
-    size_t command = former->command != NULL
-                         ? tn__former_successor(former)
-                         : (size_t)(tool->options.command - tn__tool_program.commands);
+    size_t command = (size_t)(tool->options.command - tn__tool_program.commands);
     tn_assert(command < sizeof(commands) / sizeof(commands[0]));
     static bool may_be_done;
     tool->may_be_done = has_outcome(&tool->options, command) ? &may_be_done : NULL;
@@ -223,11 +221,26 @@ static int run(struct tn__tool *tool, const struct tn__former *former)
     if (status != TN_CMD_DONE) {
         return status;
     }
-    return former->command != NULL ? tn__former_run(former, tool) : commands[command](tool);
+    return commands[command](tool);
 }
 
-/* The guardian of `tenure lock` overwrites its command line, and needs the options afterwards. So
- * they are read from a copy, which is one block of memory. NULL: out of memory. */
+/* `shown` is the command line that ps(1) shows. */
+static void hide_passwords(char *const *shown, const struct tn__flags *options)
+{
+    tn__passwords_hide_option(shown, "user", tn__passwords_hide_login);
+    tn__passwords_hide_option(shown, "from-user", tn__passwords_hide_login);
+    tn__passwords_hide_option(shown, "to-user", tn__passwords_hide_login);
+    bool names_user = options->command == &tn__tool_program.commands[TN_TOOL_USER] &&
+                      options->arguments_count > 1;
+    for (; names_user && *shown != NULL; shown++) {
+        if (strcmp(*shown, options->arguments[1]) == 0) {
+            tn__passwords_hide_login(*shown);
+        }
+    }
+}
+
+/* Passwords on the command line are overwritten, and the guardian of `tenure lock` overwrites all
+ * of it. So the options are read from a copy, which is one block of memory. NULL: out of memory. */
 static char **copy_command_line(int argc, char *const *argv)
 {
     size_t pointer_bytes = ((size_t)argc + 1) * sizeof(char *);
@@ -248,6 +261,7 @@ int main(int argc, char **argv)
     tn__signals_open();
     tn__standard_streams_open();
     struct tn__tool *tool = calloc(1, sizeof(*tool));
+    char *const *shown = argv;
     argv = copy_command_line(argc, argv);
     if (tool == NULL || argv == NULL) {
         free(tool);
@@ -256,9 +270,11 @@ int main(int argc, char **argv)
         return TN_CMD_FAILED;
     }
     int status = TN_CMD_DONE;
-    struct tn__former former;
     tool->json = wants_json(argc, argv);
-    switch (tn__former_read(&former, &tool->options, argc, count_known(argc, argv), argv)) {
+    enum tn__flags_outcome outcome =
+        tn__flags_read(&tool->options, &tn__tool_program, count_known(argc, argv), argv);
+    hide_passwords(shown, &tool->options);
+    switch (outcome) {
     case TN_FLAGS_SHOWN:
         break;
     case TN_FLAGS_WRONG:
@@ -272,12 +288,11 @@ int main(int argc, char **argv)
     case TN_FLAGS_GO_ON:
         tool->json = tn__flag_switch(&tool->options, "json");
         tn__waiting_open();
-        status = tn__tool_open(tool) ? run(tool, &former) : TN_CMD_USAGE;
+        status = tn__tool_open(tool) ? run(tool) : TN_CMD_USAGE;
         tn__waiting_close();
         tn__tool_close(tool);
     }
     tn__flags_free(&tool->options);
-    tn__former_close(&former);
     free(tool);
     free(argv);
     status = tn__output_end(status);

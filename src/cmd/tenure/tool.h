@@ -71,7 +71,6 @@ struct tn__tool {
     struct tn__flags options;
     const char *name; /* of the lock that the command is about; NULL: of none, or of all */
     bool json;
-    bool sets_former_variables; /* a command under the lock gets those of `tenure hold` too */
     bool has_no_timeout_status; /* status 1 takes the place of TN_TOOL_TIMEOUT */
     struct tn__caller caller;
     struct tn__write_client writer;
@@ -114,6 +113,15 @@ int tn__tool_end(const struct tn__tool *tool, int status, const char *error, con
  * answer's JSON. */
 int tn__tool_refused(const struct tn__tool *tool, struct tn__call_answer *answer);
 
+/* An empty prefix stands for all keys, but an unset variable of a script gives one, too. So a
+ * command that deletes keys or grants rights accepts it only with --yes. */
+static inline bool tn__tool_accepts_prefix(const struct tn__tool *tool, size_t prefix_bytes)
+{
+    return prefix_bytes > 0 || tn__flag_switch(&tool->options, "yes");
+}
+#define TN_TOOL_EMPTY_PREFIX                                                                       \
+    "the prefix is empty, and so stands for all keys. If you mean that, add --yes"
+
 /* Ask a person, who must type yes. */
 bool tn__tool_is_sure(const char *question);
 
@@ -148,29 +156,19 @@ int tn__tool_call(struct tn__tool *tool, const char *method, const char *path, j
  * no such list; node->why has the reason. */
 bool tn__tool_fetch_groups(const struct tn__tool *tool, struct tn__http *node, json_t *into);
 
-/* Append to `groups` the cluster's groups with their members, from the id `first` on. With
- * `is_one`, append only the first of them. Returns the command's status. */
-int tn__tool_fetch_group_members(struct tn__tool *tool, uint32_t first, bool is_one,
+enum tn__group_listing {
+    TN_LIST_ONE,          /* only the first group */
+    TN_LIST_LOCAL,        /* all that the endpoint knows */
+    TN_LIST_LINEARIZABLE, /* all, as a quorum confirms */
+};
+
+/* Append to `groups` the cluster's groups with their members, from the id `first` on. Returns the
+ * command's status. */
+int tn__tool_fetch_group_members(struct tn__tool *tool, uint32_t first, enum tn__group_listing kind,
                                  json_t *groups);
 
 /* False: the text is not the number of a group. */
 bool tn__tool_parse_group(const char *text, uint32_t *group);
-
-/* The words of a list of locks. */
-struct tn__tool_list {
-    const char *field;    /* of the JSON object */
-    const char *member;   /* heading of a column */
-    const char *holder;   /* the same */
-    const char *no_label; /* printed for a holder without a label */
-    bool is_complete;     /* with the clients at other members, and with durable locks */
-};
-
-/* The two forms of `locks`. `prefix` may be NULL. `show_state` prints a lock as it is when the
- * watch begins. */
-int tn__tool_list_locks(struct tn__tool *tool, const char *prefix,
-                        const struct tn__tool_list *list);
-int tn__tool_watch_locks(struct tn__tool *tool, const char *prefix,
-                         void (*show_state)(const json_t *lock));
 
 /* The status of the endpoint that has answered last, for a message. It may be NULL, or a refusal.
  * The caller frees it. */

@@ -183,8 +183,9 @@ static const struct tn__flags_command command_table[] = {
          .arguments_max = UINT32_MAX,
          .epilogue =
              "The file has all keys, revisions and leases as they were when the command\n"
-             "began. With --data-dir the files of a member that does not run are read, and no\n"
-             "server is asked.\n\n"
+             "began. That needs a quorum. Without one, --serializable saves a member's own\n"
+             "state, and replaces no file. With --data-dir the files of a member that does not\n"
+             "run are read, and no server is asked.\n\n"
              "With --group the file has the state of that group of a program that embeds\n"
              "a member, with its files. --all-groups saves one group after the other, and not\n"
              "the store. Each group must be on one of the endpoints.\n\n"
@@ -412,10 +413,11 @@ static const struct tn__flags_command command_table[] = {
          .help = "copy the key-value store of a running etcd",
          .group = BACKUPS,
          .example = "tenure migrate --from etcd.example:2379 --to a.example:2379",
-         .epilogue = "The target must be empty. If the command was interrupted, repeat it: it goes "
-                     "on.\nRevisions and users stay, or a warning comes first.\nStatus: 0 both are "
-                     "equal, 1 failed, 2 wrong "
-                     "usage, 3 the source has changed\nmeanwhile, 124 time limit passed.\n"},
+         .epilogue =
+             "The target must be empty. If the command was interrupted, repeat it: it goes "
+             "on.\nRevisions and history stay, except with --keys-only.\nStatus: 0 both are "
+             "equal, 1 failed, 2 wrong "
+             "usage, 3 the source has changed\nmeanwhile, 124 time limit passed.\n"},
     [TN_TOOL_AUTH] =
         {
             .name = "auth",
@@ -446,7 +448,7 @@ static const struct tn__flags_command command_table[] = {
                       .example = "tenure role grant readers read --prefix /app/",
                       .arguments_min = 1,
                       .arguments_max = 4,
-                      .epilogue = "With --prefix \"\" a permission is for all keys.\n"},
+                      .epilogue = "With --prefix \"\" --yes, a permission is for all keys.\n"},
 };
 
 _Static_assert(sizeof(command_table) / sizeof(command_table[0]) <= 63,
@@ -495,10 +497,8 @@ static const struct tn__flag option_table[] = {
             "cert: show the certificates, or those of NAME.\nbackup: FILE is a directory of "
             "scheduled backups.\nShow them, the newest last",
             .commands = ON(TN_TOOL_CERT) | ON(TN_TOOL_BACKUP)),
-    TN_FLAG(
-        TEXT, "revoke",
-        "end this certificate. without-id: all those of\nNAME that are from before feature level 5",
-        .argument = "ID", .commands = ON(TN_TOOL_CERT)),
+    TN_FLAG(TEXT, "revoke", "end this certificate. without-id: all those of\nNAME that have no id",
+            .argument = "ID", .commands = ON(TN_TOOL_CERT)),
     TN_FLAG(TEXT, "data-dir", "the data directory of the member", .argument = "DIR",
             .commands = FOUNDS | ON(TN_TOOL_BACKUP)),
     TN_FLAG(TEXT, "cluster", "the name of the cluster", .argument = "NAME", .fallback = "tenure",
@@ -524,6 +524,9 @@ static const struct tn__flag option_table[] = {
     TN_FLAG(SWITCH, "yes", "do not ask",
             .commands = ON(TN_TOOL_RECOVER) | ON(TN_TOOL_GROUPS) | ON(TN_TOOL_BACKUP) |
                         ON(TN_TOOL_ROLLBACK)),
+    TN_FLAG(SWITCH, "yes", "accept an empty prefix, which stands for all keys",
+            .has_no_variable = true,
+            .commands = ON(TN_TOOL_DEL) | ON(TN_TOOL_TXN) | ON(TN_TOOL_ROLE)),
     TN_FLAG(DURATION, "wait",
             "how long to wait for the lock. 0: do not wait,\nstatus 3 if it is locked [for ever]",
             .most = 365 * 86400 * TN_SECOND, .commands = ON(TN_TOOL_LOCK)),
@@ -537,7 +540,7 @@ static const struct tn__flag option_table[] = {
             .commands = ON(TN_TOOL_LOCK)),
     TN_FLAG(TEXT, "linger",
             "how long processes that the command leaves behind\nmay run under the lock, or "
-            "infinity [5s]",
+            "infinity [5s, and\nthen the status is a failure]",
             .argument = "DURATION", .commands = ON(TN_TOOL_LOCK)),
     TN_FLAG(CHOICE, "kill-mode",
             "pass signals to the command's process group, or\nwith mixed to the command alone. A "
@@ -548,7 +551,8 @@ static const struct tn__flag option_table[] = {
             "the lock",
             .commands = ON(TN_TOOL_LOCK)),
     TN_FLAG(SWITCH, "detach",
-            "print the id of the lock and leave it locked\nuntil --ttl is over or tenure unlock ID",
+            "print the id of the lock and leave it locked\nuntil --ttl is over or tenure unlock "
+            "ID. A --ttl\nabove the lease time needs --durable",
             .commands = ON(TN_TOOL_LOCK)),
     TN_FLAG(DURATION, "ttl",
             "others get the lock this long after its last\nrenewal; a detached one is not renewed. "
@@ -614,8 +618,7 @@ static const struct tn__flag option_table[] = {
             .commands = ON(TN_TOOL_ROLLBACK)),
     TN_FLAG(NUMBER, "limit", "at most so many keys [all]", .most = INT64_MAX,
             .commands = ON(TN_TOOL_GET)),
-    TN_FLAG(NUMBER, "limit",
-            "leave out what takes less than 1/N of the total,\nunless there are at most N entries",
+    TN_FLAG(NUMBER, "limit", "list the N largest entries, and all that take 1/N of\nthe total",
             .fallback = "50", .least = 1, .most = 200, .commands = ON(TN_TOOL_DU)),
     TN_FLAG(TEXT, "delimiter", "the byte that ends the name of a folder", .argument = "BYTE",
             .fallback = "/", .commands = ON(TN_TOOL_DU)),
@@ -623,8 +626,8 @@ static const struct tn__flag option_table[] = {
             .commands = ON(TN_TOOL_LEASE) | ON(TN_TOOL_QUOTA)),
     TN_FLAG(SWITCH, "keys-only", "print no values", .commands = ON(TN_TOOL_GET)),
     TN_FLAG(SWITCH, "serializable",
-            "print what the member has. This may be old, and\nworks without a majority",
-            .commands = ON(TN_TOOL_GET)),
+            "use what the member has. This may be old, and\nworks without a majority",
+            .commands = ON(TN_TOOL_GET) | ON(TN_TOOL_BACKUP)),
     TN_FLAG(DURATION, "ttl",
             "delete the key after this time, rounded up to\n"
             "whole seconds. TENURE_TTL does not set this",
@@ -709,6 +712,10 @@ static const struct tn__flag option_table[] = {
             "without --cert: be root, by a certificate from\nthis key [on a member: "
             "/etc/tenure/cluster.key]",
             .commands = ASKS_MEMBERS),
+    TN_FLAG(
+        SWITCH, "keys-only",
+        "copy only keys and leases, with new revisions.\nIt needs no root, and works into an etcd",
+        .has_no_variable = true, .commands = ON(TN_TOOL_MIGRATE)),
     TN_FLAG(TEXT, "from-user", "user of the source, if its authentication is on",
             .argument = "NAME[:PASSWORD]", .commands = ON(TN_TOOL_MIGRATE)),
     TN_FLAG(TEXT, "to-user", "the same of the target", .argument = "NAME[:PASSWORD]",

@@ -104,6 +104,21 @@ static bool check_overridden(const struct tn__flags *flags, const char *chosen, 
     return has_data;
 }
 
+/* Bitnami's image of etcd turns authentication on if this variable is set at the first start. */
+static bool check_root_password(const struct tn__directory *own, const char *chosen)
+{
+    if (get_variable("ETCD_ROOT_PASSWORD") == NULL || !tn__directory_is_new(own)) {
+        return true;
+    }
+    tn__message(TN_LEVEL_ERROR,
+                "ETCD_ROOT_PASSWORD does not turn authentication on, so the new data directory %s "
+                "would be open to all clients. Unset the variable, and start the server. Then run, "
+                "once for the cluster: tenure user add root; tenure user grant root root; tenure "
+                "auth enable",
+                chosen);
+    return false;
+}
+
 bool tn__daemon_check_directory(const struct tn__flags *flags, const char *chosen)
 {
     static struct tn__directory own;
@@ -111,9 +126,14 @@ bool tn__daemon_check_directory(const struct tn__flags *flags, const char *chose
     const struct tn__files files = tn__file_posix();
     char path[TN_PATH_BYTES];
     const char *option = find_directory_of_etcd(flags, path);
-    if (option == NULL || are_same(path, chosen) ||
-        tn__directory_inspect(&own, &files, chosen) != TN_OK) {
+    if (tn__directory_inspect(&own, &files, chosen) != TN_OK) {
         return true; /* startup itself reports a problem with `chosen` */
+    }
+    if (!check_root_password(&own, chosen)) {
+        return false;
+    }
+    if (option == NULL || are_same(path, chosen)) {
+        return true;
     }
     /* If etcd's directory cannot be read, assume that it contains etcd's data. */
     other.has_etcd = tn__directory_inspect(&other, &files, path) != TN_OK || other.has_etcd;

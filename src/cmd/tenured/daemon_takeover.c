@@ -433,6 +433,8 @@ static int list_voters(struct run *run, struct tn_node *node)
         members[i] = (struct tn_node_member){.name = i == voters->self ? options.name : names[i],
                                              .peer_address = run->voters[i].addresses};
     }
+    options.bootstrap = 0;
+    options.join_count = 0;
     options.members = members;
     options.members_count = voters->count > 1 ? voters->count : 0;
     int error = tn__node_configure(node, &options, &run->opening->ports, why, sizeof(why));
@@ -440,10 +442,29 @@ static int list_voters(struct run *run, struct tn_node *node)
     return error;
 }
 
+/* Errors: TN_ERROR_CONFLICT. */
+static int check_only_voter(struct run *run)
+{
+    const struct tn_node_options *options = run->options;
+    const char *given = options->advertise_peer;
+    char own[TN_ADDRESS_BYTES_MAX + 1] = "";
+    for (uint32_t i = 0; i < options->members_count; i++) {
+        if (strcmp(options->members[i].name, options->name) == 0) {
+            given = options->members[i].peer_address;
+        }
+    }
+    (void)tn__address_append(own, given != NULL ? given : ""); /* as many as fit */
+    const struct tn__peers_member *voter = &run->voters[0];
+    return tn__takeover_judge_alone(voter->name, voter->addresses, options, own, run->why)
+               ? TN_OK
+               : TN_ERROR_CONFLICT;
+}
+
 static int take_over(struct run *run, struct tn_node *node)
 {
     struct tn__takeover_options options;
     int error = find_voters(run, &options);
+    error = error == TN_OK && options.count == 1 ? check_only_voter(run) : error;
     if (error != TN_OK) {
         return error;
     }

@@ -27,6 +27,7 @@
 #include "server/api/port/api_open.h"
 #include "server/backup/backup_schedule.h"
 #include "common/node_base/lasting.h"
+#include "cmd/common/cmd_passwords.h"
 #include "cmd/tenured/daemon_allocator.h"
 #include "cmd/tenured/daemon_directory.h"
 #include "cmd/tenured/daemon_init.h"
@@ -446,6 +447,10 @@ int main(int argc, char **argv)
     if (!tn__daemon_ensure_sound_allocator(argv)) {
         return TN_CMD_FAILED;
     }
+    /* A command line of etcd may have these secrets. tenured does not use their values. */
+    tn__passwords_hide_option(argv, "discovery-user", tn__passwords_hide_login);
+    tn__passwords_hide_option(argv, "discovery-password", tn__passwords_hide);
+    tn__passwords_hide_option(argv, "discovery-token", tn__passwords_hide);
     tn__daemon_end_on_shortage();
     tn__log_batch_enable();
     tn__memory_allow_leaving(true);

@@ -7,8 +7,8 @@
  *                               report (node/replica/peers/health.h).
  *
  * A released name or bit never changes. A new REPORTED row takes the next free bit. A former
- * release ignores the bits that it does not know: 0.3.0 those from 9 on, 0.4.0 those from 15 on,
- * 0.6.0 those from 16 on, 0.8.0 those from 18 on.
+ * release ignores the bits that it does not know: 0.8.0 those from 18 on, 0.9.0 those
+ * from 19 on.
  *
  * To add a condition, add its row here and in docs/reference/troubleshooting.md, and detect it:
  *
@@ -37,7 +37,7 @@
     /* The member itself shows FAILED or DISK_FAULT, with the cause. */                            \
     REPORTED(DAMAGED, 0, .name = "damaged",                                                        \
         .of_member = "has a damaged log",                                                          \
-        .effects = TN_EFFECT_ABSENT | TN_EFFECT_DAMAGED | TN_EFFECT_NO_COPY,                       \
+        .effects = TN_EFFECT_ABSENT | TN_EFFECT_NO_COPY,                                           \
         .alert = "TenureLogNotVoting")                                                             \
     REPORTED(HALTED, 1, .name = "halted",                                                          \
         .message = "{a group of this member applies no more log entries}",                         \
@@ -94,14 +94,14 @@
         .remedy = "{free space there}. Stop no other member while this lasts",                     \
         .of_member = "has a full disk",                                                            \
         .checks = TN_CHECK_STORE, .fails = TN_FAILS_MEMBER,                                        \
-        .effects = TN_EFFECT_ABSENT | TN_EFFECT_FAULTY_DISK,                                       \
+        .effects = TN_EFFECT_ABSENT,                                                               \
         .alert = "TenureDiskFull")                                                                 \
     /* node/runtime/disk/node_store_fault.h gives the cause, with its remedy. */                   \
     REPORTED(DISK_FAULT, 3, .name = "disk_fault",                                                  \
         .message = "{the disk of the data directory hangs, or has damaged data}",                  \
         .of_member = "has a disk that fails or hangs",                                             \
         .checks = TN_CHECK_STORE, .fails = TN_FAILS_MEMBER,                                        \
-        .effects = TN_EFFECT_ABSENT | TN_EFFECT_FAULTY_DISK,                                       \
+        .effects = TN_EFFECT_ABSENT,                                                               \
         .alert = "TenureDiskFault")                                                                \
     /* S4: see node/replica/give_way.h. */                                                         \
     REPORTED(ISOLATED, 13, .name = "isolated",                                                     \
@@ -128,6 +128,15 @@
         .level = TN_LEVEL_WARNING, .ended = "the disk of the data directory has free space again", \
         .effects = TN_EFFECT_ABSENT,                                                               \
         .alert = "TenureDiskLow")                                                                  \
+    /* K9: see node/replica/durable/transfer.h. */                                                 \
+    REPORTED(OUTRUN, 19, .name = "outrun",                                                         \
+        .message = "this member can't catch up: the writes are faster than its copy of a "         \
+                   "snapshot, so the others delete what it needs",                                 \
+        .remedy = "check its bandwidth and disk, write less, or enlarge the others' disks. "       \
+                  "Stop no other member while this lasts",                                         \
+        .of_member = "can't catch up, as the writes are faster than its copy of a snapshot",       \
+        .level = TN_LEVEL_WARNING, .ended = "this member has caught up with the writes",           \
+        .alert = "TenureUnhealthy")                                                                \
     /* The member has not opened one of its replicated logs yet, or needs a snapshot. */           \
     REPORTED(BEHIND, 4, .name = "behind",                                                          \
         .of_member = "has not caught up",                                                          \

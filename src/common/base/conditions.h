@@ -73,10 +73,7 @@ enum tn__condition_effect {
     /* A change of members does not rely on the member, and names this as its obstacle. */
     TN_EFFECT_RESTARTING = 1 << 2,
     TN_EFFECT_ISOLATED = 1 << 3,
-    /* The same below TN_FEATURE_GROUP_REPORTS. From that level on, the group reports have it. */
-    TN_EFFECT_FAULTY_DISK = 1 << 4,
-    TN_EFFECT_DAMAGED = 1 << 5,
-    TN_EFFECT_UNCONFIRMED = 1 << 6,
+    TN_EFFECT_UNCONFIRMED = 1 << 4, /* the member has not shown yet that it is up to date */
 };
 
 /*

@@ -54,6 +54,16 @@ size_t tn__plain_decode(const char *bytes, size_t length, uint32_t *character)
     return value < least[size] || value > 0x10ffff || surrogate ? 0 : size;
 }
 
+bool tn__is_utf8(const char *text)
+{
+    uint32_t character;
+    size_t size = 1;
+    for (size_t at = 0, end = strlen(text); at < end && size > 0; at += size) {
+        size = tn__plain_decode(text + at, end - at, &character);
+    }
+    return size > 0;
+}
+
 /* The length of the plain character at the front of `length` bytes, at least one; 0 if it is not
  * plain. `*skip` is how many bytes it has then: 1 where the bytes are not UTF-8. */
 static size_t plain_at(const char *bytes, size_t length, size_t *skip)

@@ -20,6 +20,9 @@ bool tn__plain(const char *bytes, size_t length);
  * itself; 0: there is none. */
 size_t tn__plain_decode(const char *bytes, size_t length, uint32_t *character);
 
+/* Is the string valid UTF-8? It need not be plain. */
+bool tn__is_utf8(const char *text);
+
 /* Is it one that commands a terminal or can't be seen? */
 bool tn__plain_is_hidden(uint32_t character);
 

@@ -13,6 +13,7 @@
 #include "common/json/json_numbers.h"
 
 #define DEPTH_MAX 2048U
+#define NO_CHARACTER UINT32_MAX
 
 enum dialect {
     DIALECT_ETCD,   /* tn__etcd_json_load() */
@@ -25,6 +26,7 @@ struct parser {
     const char *end;
     const char *expected; /* after a failure: what should stand at `at`. NULL: memory ran out */
     enum dialect dialect;
+    bool allows_zero; /* a string that is no key may have U+0000 */
 };
 
 static const char shorter_array[] = "an array with fewer items";
@@ -72,25 +74,25 @@ static const char *skip_literal(const char *at, const char *end)
     }
 }
 
-/* The value of \uXXXX. 0: something else comes next. */
+/* The value of \uXXXX. NO_CHARACTER: something else comes next. */
 static uint32_t parse_code_unit(struct parser *parser)
 {
     if (parser->end - parser->at < 6 || !accept_word(parser, "\\u")) {
-        return 0;
+        return NO_CHARACTER;
     }
     uint32_t unit = 0;
     for (uint32_t i = 0; i < 4; i++, parser->at++) {
         uint32_t digit = (uint32_t)(*parser->at - '0');
         uint32_t letter = (uint32_t)((*parser->at | 0x20) - 'a');
         if (digit > 9 && letter > 5) {
-            return 0;
+            return NO_CHARACTER;
         }
         unit = unit << 4 | (digit <= 9 ? digit : 10 + letter);
     }
     return unit;
 }
 
-/* The character of the escape sequence at `at`, which has two bytes or more. 0: it is invalid. */
+/* The character of the escape sequence at `at`, which has two bytes or more; or NO_CHARACTER. */
 static uint32_t parse_escape(struct parser *parser)
 {
     static const uint8_t meanings[256] = {['"'] = '"',  ['\\'] = '\\', ['/'] = '/',  ['b'] = '\b',
@@ -101,12 +103,15 @@ static uint32_t parse_escape(struct parser *parser)
         return character;
     }
     character = parse_code_unit(parser);
+    if (character == 0 && !parser->allows_zero) {
+        return NO_CHARACTER;
+    }
     if (character < 0xd800 || character > 0xdfff) {
         return character;
     }
     uint32_t high = character - 0xd800; /* of a surrogate pair */
     uint32_t low = parse_code_unit(parser) - 0xdc00;
-    return high < 0x400 && low < 0x400 ? 0x10000 + (high << 10 | low) : 0;
+    return high < 0x400 && low < 0x400 ? 0x10000 + (high << 10 | low) : NO_CHARACTER;
 }
 
 static char *put_utf8(char *to, uint32_t character)
@@ -128,8 +133,8 @@ static json_t *unescape(struct parser *parser, const char *quote)
         return NULL;
     }
     char *to = bytes;
-    uint32_t character = 1;
-    while (parser->at < quote && character != 0) {
+    uint32_t character = 0;
+    while (parser->at < quote && character != NO_CHARACTER) {
         const char *escape = memchr(parser->at, '\\', (size_t)(quote - parser->at));
         size_t length = (size_t)((escape != NULL ? escape : quote) - parser->at);
         memcpy(to, parser->at, length);
@@ -137,11 +142,12 @@ static json_t *unescape(struct parser *parser, const char *quote)
         parser->at += length;
         if (escape != NULL) {
             character = parse_escape(parser);
-            to = put_utf8(to, character);
+            to = character != NO_CHARACTER ? put_utf8(to, character) : to;
         }
     }
-    json_t *string = character != 0 ? json_stringn_nocheck(bytes, (size_t)(to - bytes))
-                                    : fail(parser, "a valid escape sequence other than \\u0000");
+    json_t *string = character != NO_CHARACTER
+                         ? json_stringn_nocheck(bytes, (size_t)(to - bytes))
+                         : fail(parser, "a valid escape sequence other than \\u0000");
     free(bytes);
     return string;
 }
@@ -184,12 +190,14 @@ static bool parse_item(struct parser *parser, json_t *container, uint32_t depth)
     if (key == NULL) {
         return false;
     }
-    bool is_refused = parser->dialect == DIALECT_STRICT &&
-                      json_object_get(container, json_string_value(key)) != NULL;
-    json_t *value = is_refused                 ? fail(parser, "no duplicate key")
+    const char *name = json_string_value(key);
+    bool has_zero = parser->allows_zero && strlen(name) != json_string_length(key);
+    bool is_refused = parser->dialect == DIALECT_STRICT && json_object_get(container, name) != NULL;
+    json_t *value = has_zero                   ? fail(parser, "a key without \\u0000")
+                    : is_refused               ? fail(parser, "no duplicate key")
                     : accept_sign(parser, ':') ? parse_value(parser, depth)
                                                : fail(parser, "':'");
-    bool is_added = json_object_set_new_nocheck(container, json_string_value(key), value) == 0;
+    bool is_added = json_object_set_new_nocheck(container, name, value) == 0;
     json_decref(key);
     return is_added;
 }
@@ -296,7 +304,9 @@ json_t *tn__json_load_strict(const char *text, size_t length, struct tn__json_fa
 
 json_t *tn__json_load_answer(const char *text, size_t length, size_t flags)
 {
-    struct parser parser = {.at = text, .end = text + length, .dialect = DIALECT_ANSWER};
-    json_t *json = parse_whole_text(&parser);
-    return json != NULL ? json : json_loadb(text, length, flags, NULL);
+    struct parser parser = {.at = text,
+                            .end = text + length,
+                            .dialect = DIALECT_ANSWER,
+                            .allows_zero = (flags & JSON_ALLOW_NUL) != 0};
+    return parse_whole_text(&parser);
 }

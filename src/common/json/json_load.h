@@ -27,7 +27,7 @@ json_t *tn__etcd_json_load(const char *text, size_t length, size_t *used,
 json_t *tn__json_load_strict(const char *text, size_t length, struct tn__json_fault *fault);
 
 /* For a member's answer, never for a request: as json_loadb(), with arrays of any length. `flags`
- * is 0 or JSON_ALLOW_NUL. A text that this parser refuses, as for U+0000, goes to jansson's. */
+ * is 0, or JSON_ALLOW_NUL: then a string that is no key may have U+0000. */
 json_t *tn__json_load_answer(const char *text, size_t length, size_t flags);
 
 #endif

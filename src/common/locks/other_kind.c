@@ -43,8 +43,10 @@ enum tn__kind_step tn__kind_check_take(struct tn__kind_check *check, enum tn__ki
         return kind_take_refusal(check, 0, now);
     case TN_KIND_NOT_OFFERED:
         return check->has_met ? TN_KIND_GIVE_WAY : TN_KIND_HOLD;
+    case TN_KIND_DENIED:
+        return check->is_durable && check->has_met ? TN_KIND_GIVE_WAY : TN_KIND_FAIL;
     case TN_KIND_IMPOSSIBLE:
-        return check->has_met ? TN_KIND_ASK : TN_KIND_HOLD_UNCHECKED;
+        return check->has_met || check->is_durable ? TN_KIND_ASK : TN_KIND_HOLD_UNCHECKED;
     default:
         return TN_KIND_ASK;
     }

@@ -16,8 +16,11 @@
  *                                   /   |   \
  *              free, or not offered     |    in use by a holder
  *             HOLD                      |                GIVE_WAY
- *                  the members report that no check is possible (Y6)
+ *                  a plain lock, and the whole store is stalled (Y6)
  *                                 HOLD_UNCHECKED
+ *
+ * A denied check ends with FAIL. Only a durable client that has found the name in use gives way
+ * instead, because its next query may show the name as free.
  *
  * A check takes the plain lock for TN_KIND_TTL_NS and never renews it. So a durable client that is
  * refused waits in the lock's queue, and gives way only if a holder without the label of a check
@@ -51,8 +54,9 @@ enum tn__kind_answer {
     TN_KIND_FREE,
     TN_KIND_IN_USE,
     TN_KIND_OTHER_CHECK, /* has the plain lock */
-    TN_KIND_NOT_OFFERED, /* or not permitted */
-    TN_KIND_IMPOSSIBLE,  /* the store is stalled, or too many members are in their restart wait */
+    TN_KIND_NOT_OFFERED,
+    TN_KIND_DENIED,     /* the client lacks a login or a right */
+    TN_KIND_IMPOSSIBLE, /* the whole store is stalled */
 };
 
 enum tn__kind_step {
@@ -61,6 +65,7 @@ enum tn__kind_step {
     TN_KIND_HOLD,
     TN_KIND_HOLD_UNCHECKED, /* with a warning */
     TN_KIND_GIVE_WAY,
+    TN_KIND_FAIL, /* release the lock, and report the denial */
 };
 
 struct tn__kind_check {

@@ -26,7 +26,6 @@ struct tn__group_view {
     bool needs_checkpoint; /* the others have compacted the slots that this member needs next */
     bool has_failed;       /* the log has stopped after an error: TN_LOG_STATE_STOPPED */
     bool has_halted;       /* the state machines execute nothing until the next restart */
-    bool is_level_rising;  /* this is the only member, and its program has a higher feature level */
     bool is_isolated;      /* its long frames reach no majority (give_way.h) */
     /* These three are also valid while the log is not open here. */
     tn_time started_at;       /* of this member's process */

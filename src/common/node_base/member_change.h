@@ -96,8 +96,7 @@ struct tn__member_change {
     struct tn__members_order order;
     /* True for a request of etcd's membership API (G6). Voters change one at a time, and such a
      * request does not queue: it is refused if another change of the voters is due first. Its
-     * `state` skips TN_CHANGE_DECIDED. True needs the feature level TN_FEATURE_MEMBER_ORDERS. If
-     * false, `order` must not be a promotion or a move. */
+     * `state` skips TN_CHANGE_DECIDED. If false, `order` must not be a promotion or a move. */
     bool is_strict;
     /* The version that the member list must have, or else the change is refused. 0: any version.
      * Ignored if `is_strict`. */

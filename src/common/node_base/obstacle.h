@@ -42,6 +42,7 @@ enum tn__obstacle_distance {
     X(ISOLATED, "isolated", OPERATOR, BLOCKED) /* its long frames reach no majority (S4) */        \
     X(SLOW, "slow", OPERATOR, BLOCKED)       /* its disk or links are slow, or flap (health.h) */  \
     X(LINK, "link", OPERATOR, BLOCKED)       /* its link to `other` is down, slow or bad */        \
+    X(OUTRUN, "outrun", OPERATOR, FAR)       /* the writes outrun its copy of a checkpoint (K9) */ \
     X(CLOSED, "closed", OPERATOR, BLOCKED)   /* the member does not have the group open */         \
     X(DELETED, "deleted", OPERATOR, BLOCKED) /* it has deleted the group, with its promise */      \
     X(SETTINGS, "settings", OPERATOR, BLOCKED)   /* G7 */                                          \

@@ -33,7 +33,7 @@ struct tn__roster {
     tn_member_set followers; /* they never vote */
     tn_member_set ready;     /* learners that have what the voters have (G3) */
     tn_member_set leaving;   /* members that are to leave the cluster */
-    uint64_t ceiling;        /* C(w): each ballot of this voter version has a counter above it */
+    uint64_t ceiling;        /* C(w), below each ballot of its voter version; of 1: date_floor.h */
     uint8_t cluster_id[16];  /* random, drawn when the cluster was founded */
     uint32_t since[TN_MEMBERS_MAX];       /* the version that has brought the member */
     uint8_t disk_ids[TN_MEMBERS_MAX][16]; /* of the directory that was admitted; 0: a founder's */
@@ -173,7 +173,7 @@ uint32_t tn__roster_write(uint8_t *bytes, const struct tn__roster *roster);
 uint32_t tn__roster_read(const uint8_t *bytes, size_t count, struct tn__roster *roster);
 
 /* The same of each part, which other bytes may follow. Here a part may be all zero. A HELLO has
- * the parts apart, so that earlier releases can read it. */
+ * the parts apart. */
 uint32_t tn__roster_write_first(uint8_t *bytes, const struct tn__roster *roster);
 uint32_t tn__roster_write_second(uint8_t *bytes, const struct tn__roster *roster);
 uint32_t tn__roster_write_third(uint8_t *bytes, const struct tn__roster *roster);

@@ -13,20 +13,8 @@ struct shape_part {
     size_t offset;
 };
 
-struct struct_shape {
-    /* The offset, in the current layout, of the end of the struct's last field in library version
-     * 0.1.0. 0: that version lacks the struct. */
-    size_t first_end;
-    /* The nested structs that may grow between library versions, by rising offset. NULL: none. */
-    const struct shape_part *parts;
-};
-
-#define SHAPE_FIELD(outer, field) (((struct outer *)0)->field)
-#define SHAPE_END(name, last) (offsetof(struct name, last) + sizeof(SHAPE_FIELD(name, last)))
 /* clang-format off */
-#define SHAPE(name, last) [TN__STRUCT_##name] = {SHAPE_END(name, last), NULL}
-#define SHAPE_WITH(name, last, ...)                                                                \
-    [TN__STRUCT_##name] = {SHAPE_END(name, last), (const struct shape_part[]){__VA_ARGS__, {0}}}
+#define SHAPE(name, ...) [TN__STRUCT_##name] = (const struct shape_part[]){__VA_ARGS__, {0}}
 #define SHAPE_PART(outer, field, name, count)                                                      \
     {TN__STRUCT_##name, count, offsetof(struct outer, field)}
 /* clang-format on */
@@ -37,69 +25,63 @@ static const size_t own_struct_bytes[] = {TN__STRUCTS(SHAPE_BYTES)};
 static const char *const struct_names[] = {TN__STRUCTS(SHAPE_NAME)};
 static const struct tn_size own_sizes[] = {TN__STRUCTS(TN_SIZE) TN_SIZES_END};
 
-/* Each public struct that may grow, with its last field in version 0.1.0. A new field needs no
- * change here, unless it is itself a struct that may grow: then add it with SHAPE_PART. */
-/* NOLINTBEGIN(bugprone-sizeof-expression): some of these fields are pointers */
-static const struct struct_shape struct_shapes[sizeof(struct_names) / sizeof(struct_names[0])] = {
-    SHAPE(tn_lease_view, name),
-    SHAPE(tn_lease_status, table_names),
-    SHAPE(tn_lease_counters, ceiling_silences),
-    SHAPE(tn_lease_table_options, reserved),
-    SHAPE_WITH(tn_lease_options, tables,
-               SHAPE_PART(tn_lease_options, tables, tn_lease_table_options, TN_TABLES_MAX)),
-    SHAPE(tn_log_status, reserved_last),
-    SHAPE(tn_log_counters, malformed),
-    SHAPE(tn_log_options, restart_word),
-    SHAPE_WITH(tn_node_options, data, SHAPE_PART(tn_node_options, peer_tls, tn_node_tls, 1),
-               SHAPE_PART(tn_node_options, client_tls, tn_node_tls, 1)),
-    SHAPE(tn_node_tls, cipher_suites),
-    SHAPE(tn_node_member, id),
-    SHAPE_WITH(tn_node_table, options,
-               SHAPE_PART(tn_node_table, options, tn_lease_table_options, 1)),
-    SHAPE(tn_node_lease_options, data),
-    SHAPE(tn_members, closed_group),
-    SHAPE_WITH(tn_node_status, tables, SHAPE_PART(tn_node_status, lease, tn_lease_status, 1),
-               SHAPE_PART(tn_node_status, lease_counters, tn_lease_counters, 1),
-               SHAPE_PART(tn_node_status, counters, tn_node_counters, 1),
-               SHAPE_PART(tn_node_status, latencies, tn_node_latencies, 1),
-               SHAPE_PART(tn_node_status, members, tn_node_member_status, TN_MEMBERS_MAX),
-               SHAPE_PART(tn_node_status, tables, tn_node_table_status, TN_TABLES_MAX)),
-    SHAPE(tn_node_counters, requests_refused),
-    SHAPE(tn_node_latencies, checkpoint),
-    SHAPE(tn_node_member_status, why),
-    SHAPE_WITH(tn_node_table_status, options,
-               SHAPE_PART(tn_node_table_status, options, tn_lease_table_options, 1)),
-    SHAPE(tn_propose_options, context),
-    SHAPE(tn_proposal_result, bytes_count),
-    SHAPE(tn_read_result, age_ns),
-    SHAPE(tn_leader_change, reserved),
-    SHAPE(tn_execution, reply_to),
-    SHAPE(tn_state_machine, load),
-    SHAPE(tn_group_options, data),
-    SHAPE_WITH(tn_group_status, reserved, SHAPE_PART(tn_group_status, log, tn_log_status, 1),
-               SHAPE_PART(tn_group_status, counters, tn_log_counters, 1)),
+/* For each public struct that may grow: its nested structs that may grow too, by rising offset.
+ * NULL: none. A new field needs no change here, unless it is such a struct. */
+static const struct shape_part *const parts_of[sizeof(struct_names) / sizeof(struct_names[0])] = {
+    SHAPE(tn_lease_options,
+          SHAPE_PART(tn_lease_options, tables, tn_lease_table_options, TN_TABLES_MAX)),
+    SHAPE(tn_node_options, SHAPE_PART(tn_node_options, peer_tls, tn_node_tls, 1),
+          SHAPE_PART(tn_node_options, client_tls, tn_node_tls, 1)),
+    SHAPE(tn_node_table, SHAPE_PART(tn_node_table, options, tn_lease_table_options, 1)),
+    SHAPE(tn_node_status, SHAPE_PART(tn_node_status, lease, tn_lease_status, 1),
+          SHAPE_PART(tn_node_status, lease_counters, tn_lease_counters, 1),
+          SHAPE_PART(tn_node_status, counters, tn_node_counters, 1),
+          SHAPE_PART(tn_node_status, latencies, tn_node_latencies, 1),
+          SHAPE_PART(tn_node_status, members, tn_node_member_status, TN_MEMBERS_MAX),
+          SHAPE_PART(tn_node_status, tables, tn_node_table_status, TN_TABLES_MAX)),
+    SHAPE(tn_node_table_status,
+          SHAPE_PART(tn_node_table_status, options, tn_lease_table_options, 1)),
+    SHAPE(tn_group_status, SHAPE_PART(tn_group_status, log, tn_log_status, 1),
+          SHAPE_PART(tn_group_status, counters, tn_log_counters, 1)),
 };
-/* NOLINTEND(bugprone-sizeof-expression) */
 
-/* Compute the size that a struct had in version 0.1.0. Take the field that was its last one in
- * 0.1.0: `first_end` is the offset at which that field ends in the current struct. Subtract the
- * bytes that the nested structs before that offset have gained since 0.1.0. */
-static size_t first_struct_bytes(enum tn__struct id)
-{
-    const struct struct_shape *shape = &struct_shapes[id];
-    size_t bytes = shape->first_end;
-    for (const struct shape_part *part = shape->parts;
-         part != NULL && part->count > 0 && part->offset < shape->first_end; part++) {
-        bytes -= part->count * (own_struct_bytes[part->id] - first_struct_bytes(part->id));
-    }
-    return (bytes + sizeof(void *) - 1) / sizeof(void *) * sizeof(void *);
-}
+/* A public struct can grow only if programs tell the library the size that they were compiled with.
+ * Programs do not do that for the structs below, so these must never grow. Examples are the
+ * messages and events of the lease and log protocols, and structs nested in a callback's
+ * argument. */
+#define FROZEN(name, bytes)                                                                        \
+    _Static_assert(sizeof(void *) != 8 || sizeof(struct name) == (bytes), #name " can't grow")
+
+FROZEN(tn_size, 8);
+FROZEN(tn_ballot, 16);
+FROZEN(tn_message, 160);
+FROZEN(tn_record, 96);
+FROZEN(tn_notice, 120);
+FROZEN(tn_request, 144);
+FROZEN(tn_event, 72);
+FROZEN(tn_effects, 146000);
+FROZEN(tn_log_ballot, 32);
+FROZEN(tn_log_value, 40);
+FROZEN(tn_log_entry, 80);
+FROZEN(tn_log_configuration, 32);
+FROZEN(tn_log_configurations, 264);
+FROZEN(tn_log_message, 168);
+FROZEN(tn_log_record, 80);
+FROZEN(tn_log_notice, 56);
+FROZEN(tn_log_load, 24);
+FROZEN(tn_log_event, 88);
+FROZEN(tn_log_effects, 378552);
+FROZEN(tn_log_forwarded, 24);
+FROZEN(tn_log_recovered, 1096);
+FROZEN(tn_log_reads, 24);
+FROZEN(tn_member, 334);
+FROZEN(tn_group_members, 5040);
+FROZEN(tn_latency, 32);
+FROZEN(tn_leader, 80);
+FROZEN(tn_propose_value, 16);
 
 size_t tn__sizes_bytes(const struct tn_size *sizes, enum tn__struct id)
 {
-    if (sizes == NULL) {
-        return first_struct_bytes(id);
-    }
     while (sizes->id != 0 && sizes->id != (uint32_t)id) {
         sizes++;
     }
@@ -151,8 +133,8 @@ static unsigned convert_structs(enum tn__struct id, uint32_t count, struct sized
         struct sized_bytes target = cut_front(to, tn__sizes_bytes(to->sizes, id));
         struct sized_bytes source = cut_front(from, tn__sizes_bytes(from->sizes, id));
         size_t done = 0;
-        for (const struct shape_part *part = struct_shapes[id].parts;
-             part != NULL && part->count > 0; part++) {
+        for (const struct shape_part *part = parts_of[id]; part != NULL && part->count > 0;
+             part++) {
             size_t between = part->offset - done;
             lost |= convert_fields(cut_front(&target, between), cut_front(&source, between));
             lost |= convert_structs(part->id, part->count, &target, &source);

@@ -3,10 +3,8 @@
  * have other sizes. It passes its sizes in the argument `sizes` (tenure/sizes.h). This file
  * converts structs between the program's version and the library's.
  *
- * For each public function tn_f(), the library has three functions. tn_f_sized() converts the
- * structs with this file. tn__own_f() does the work, and uses only the library's own structs. The
- * exported symbol tn_f (node/entry/first_symbols.c) calls tn_f_sized() with NULL for `sizes`, which
- * means version 0.1.0.
+ * For each public function tn_f(), the library has two functions. tn_f_sized() converts the structs
+ * with this file. tn__own_f() does the work, and uses only the library's own structs.
  *
  * This relies on the rule that tools/interface.py checks: a struct grows only at its end, and
  * without padding. So two versions of a struct that have the same size are identical.

@@ -30,8 +30,6 @@ struct tn__standing {
      * checkpoint (`is_loading`), which can be ahead of this index. */
     uint64_t committed;
     uint64_t version; /* this member's term as leader (S1); 0: it is not the leader */
-    /* The log slot that raised the feature level to `level`. 0: a checkpoint set the level. */
-    uint64_t level_slot;
     /* Identifies the leader lease that this member knows to be held. It differs after each lapse of
      * that lease. 0: none is known. */
     uint64_t tenure;

@@ -25,7 +25,7 @@
 #include "common/base/assert.h"
 #include "common/node_os/file_private.h"
 #include "common/node_os/file_probe.h"
-#include "common/node_os/fork.h"
+#include "common/os/fork.h"
 
 /* The largest single transfer; the kernel's own limit is just below 2^31. */
 #define TRANSFER_BYTES_MAX ((size_t)1 << 30)
@@ -163,6 +163,31 @@ static void overwrite_in_place(int fd)
             (void)ioctl(fd, FS_IOC_SETFLAGS, &in_place);
         }
     }
+}
+
+/* The root of a new file system has "lost+found". */
+static bool note_entry(void *visitor, const char *name)
+{
+    bool *is_empty = visitor;
+    *is_empty = strcmp(name, "lost+found") == 0;
+    return *is_empty;
+}
+
+/* The sticky bit marks a directory that users share, such as /tmp. */
+void tn__file_posix_restrict_empty(const char *path)
+{
+    tn__file directory = TN_FILE_NONE;
+    if (posix_open_directory(NULL, path, false, &directory) != TN_OK) {
+        return;
+    }
+    struct stat status;
+    bool is_empty = true;
+    if (fstat((int)directory, &status) == 0 && status.st_uid == geteuid() &&
+        (status.st_mode & S_IRWXO) != 0 && (status.st_mode & S_ISVTX) == 0 &&
+        posix_list(NULL, directory, note_entry, &is_empty) == TN_OK && is_empty) {
+        (void)fchmod((int)directory, status.st_mode & (S_ISGID | S_IRWXU));
+    }
+    close((int)directory);
 }
 
 static int posix_open(void *context, tn__file directory, const char *name, uint32_t mode,

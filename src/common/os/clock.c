@@ -43,9 +43,14 @@ tn_time tn__clock_suspended(void)
     return now > awake ? now - awake : 0;
 }
 
+uint64_t tn__clock_date(void)
+{
+    return read_clock(CLOCK_REALTIME);
+}
+
 uint64_t tn__clock_calendar(void)
 {
-    return read_clock(CLOCK_REALTIME) / TN_SECOND;
+    return tn__clock_date() / TN_SECOND;
 }
 
 void tn__clock_update_processor_time(void)

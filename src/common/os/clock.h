@@ -23,6 +23,9 @@ tn_time tn__clock_suspended(void);
  * a token: an administrator can set this clock. */
 uint64_t tn__clock_calendar(void);
 
+/* The same in nanoseconds. */
+uint64_t tn__clock_date(void);
+
 /* Linux adds to the processor time of a running thread only at its timer's ticks, every 4 ms on
  * Debian. This adds it now. So another process that reads this one's clock, as bench/scale.py does
  * around each request, sees single steps of long work and not whole ticks. */

@@ -74,17 +74,22 @@ int tn__worker_start(struct tn__worker *worker, void *(*run)(void *), void *argu
     return worker->running ? 0 : TN_ERROR_NO_MEMORY;
 }
 
-void tn__worker_sleep(struct tn__worker *worker, tn_time when)
+void tn__condition_wait(pthread_cond_t *condition, pthread_mutex_t *mutex, tn_time when)
 {
     if (when == TN_TIME_NEVER) {
-        (void)pthread_cond_wait(&worker->wanted, &worker->mutex);
+        (void)pthread_cond_wait(condition, mutex);
         return;
     }
     struct timespec limit = {
         .tv_sec = (time_t)(when / TN_SECOND),
         .tv_nsec = (long)(when % TN_SECOND),
     };
-    (void)pthread_cond_timedwait(&worker->wanted, &worker->mutex, &limit);
+    (void)pthread_cond_timedwait(condition, mutex, &limit);
+}
+
+void tn__worker_sleep(struct tn__worker *worker, tn_time when)
+{
+    tn__condition_wait(&worker->wanted, &worker->mutex, when);
 }
 
 void tn__worker_stop(struct tn__worker *worker)

@@ -44,6 +44,8 @@ int tn__worker_start(struct tn__worker *worker, void *(*run)(void *), void *argu
 /* Under the mutex: sleep until `wanted` is signalled, at most until `when` (tn__clock_awake();
  * TN_TIME_NEVER: no limit). */
 void tn__worker_sleep(struct tn__worker *worker, tn_time when);
+/* The same for a worker's condition and another mutex. */
+void tn__condition_wait(pthread_cond_t *condition, pthread_mutex_t *mutex, tn_time when);
 /* Set `stop` and join the thread, if it was started. */
 void tn__worker_stop(struct tn__worker *worker);
 

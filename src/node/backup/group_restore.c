@@ -270,6 +270,10 @@ static int restore_all(struct restoring *job, const char *const *paths, uint32_t
     if (error != TN_OK) {
         return error;
     }
+    if (!tn__restore_has_valid_date()) {
+        snprintf(job->why, sizeof(job->why), TN_RESTORE_INVALID_DATE);
+        return TN_ERROR_INVALID;
+    }
     from->ceiling = tn__restore_raise(from->ceiling).ceiling;
     if (from->ceiling == 0) {
         return refuse(job, paths[0], TN_ERROR_FULL,

@@ -123,7 +123,8 @@ static int summarize(struct view *view, struct tn__group_summary *summary)
         return error;
     }
     *summary = (struct tn__group_summary){.slot = view->head.slot,
-                                          .group = view->head.group & TN_GROUP_ID_MAX};
+                                          .group = view->head.group & TN_GROUP_ID_MAX,
+                                          .key = view->head.group};
     memcpy(summary->cluster_id, view->head.cluster_id, sizeof(summary->cluster_id));
     error =
         tn__checkpoint_begin_reading(&from, &place, "", NULL, view->head.group, why, sizeof(why));

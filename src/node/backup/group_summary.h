@@ -9,6 +9,7 @@ struct tn__group_summary {
     uint8_t cluster_id[16]; /* the hash of the cluster's name; zero: it is of no cluster */
     uint64_t slot;
     uint32_t group;
+    uint32_t key; /* rises when the group is dissolved and founded anew (group_keys.h) */
     uint32_t machines_count;
     uint32_t machines[TN_MACHINES_MAX];
 };

@@ -160,7 +160,8 @@ static bool give(void *visitor, const char *name)
 {
     const struct gift *gift = visitor;
     if (!gift->is_staged && !tn__node_file_is_data(name) && strcmp(name, "lock") != 0 &&
-        strcmp(name, TN_NODE_FILE_RECOVERED) != 0 && strcmp(name, TN_NAME_FILE) != 0) {
+        strcmp(name, TN_NODE_FILE_RECOVERED) != 0 && strcmp(name, TN_NAME_FILE) != 0 &&
+        strcmp(name, TN_NODE_FILE_AUTH) != 0) {
         return true; /* such as a key that root keeps there */
     }
     int flags = O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
@@ -250,6 +251,7 @@ static int move_staged_files(tn__file opened)
     tn__restore_give(staging, opened);
     move_checkpoints(&move, staging);
     move_name(&move, TN_NAME_FILE);
+    move_name(&move, TN_NODE_FILE_AUTH);
     move_name(&move, "words.1");
     move_name(&move, "words.0");
     close(staging);
@@ -348,6 +350,7 @@ int tn__restore_directory(const struct tn__restore *restore, tn__restore_fill *f
     const struct tn__files files = tn__file_posix();
     tn__file directory;
     why[0] = '\0';
+    tn__file_posix_restrict_empty(restore->data_dir);
     int error =
         files.operations->open_directory(files.context, restore->data_dir, true, &directory);
     if (error != TN_OK) {

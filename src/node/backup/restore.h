@@ -39,6 +39,17 @@ struct tn__restore {
  * rises with the wall clock, faster than a cluster normally uses up ballots. */
 struct tn__recovery_ceiling tn__restore_raise(uint64_t known);
 
+/* A ceiling of 0 is behind each valid date. */
+static inline bool tn__restore_has_valid_date(void)
+{
+    return tn__restore_raise(0).is_by_clock;
+}
+
+/* Why a restore or a recovery is refused without a valid date. */
+#define TN_RESTORE_INVALID_DATE                                                                    \
+    "this machine's date is not from 2021 to 2074, and the new fencing tokens are computed from "  \
+    "it. Nothing was changed. Set the clock, and try again"
+
 /* Write the checkpoints into the staging directory, whose node file is `file`. */
 typedef int tn__restore_fill(const struct tn__node_file *file, void *context);
 

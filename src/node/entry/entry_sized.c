@@ -13,17 +13,6 @@
 
 #define IS_LONGER(sizes, name) (tn__sizes_bytes(sizes, TN__STRUCT_##name) > sizeof(struct name))
 
-/* The symbols of 0.1.0 pass no sizes (first_symbols.c). A binding may call them by mistake. */
-static void warn_of_first_symbol(const struct tn_node *node, const char *name)
-{
-    tn__node_log(node, TN_LEVEL_WARNING,
-                 "this program calls the symbol %s, which takes the structs of version 0.1.0, and "
-                 "ignores each option and callback that was added since. Compile the program with "
-                 "the current headers. A binding must call %s_sized() and the other _sized "
-                 "functions (docs/reference/library.md)",
-                 name, name);
-}
-
 /* ---- The options of a node ------------------------------------------------------------------- */
 
 struct node_options {
@@ -71,11 +60,7 @@ int tn_node_open_sized(const struct tn_size *sizes, struct tn_node **node,
     *node = NULL;
     struct node_options taken;
     int error = take_node_options(&taken, sizes, options, why, why_size);
-    error = error != TN_OK ? error : tn__own_node_open(node, &taken.own, why, why_size);
-    if (error == TN_OK && sizes == NULL) {
-        warn_of_first_symbol(*node, "tn_node_open");
-    }
-    return error;
+    return error != TN_OK ? error : tn__own_node_open(node, &taken.own, why, why_size);
 }
 
 /* After flag parsing, set `array->given` to the array (of members or of lease tables) to return to
@@ -210,9 +195,6 @@ int tn_group_open_sized(const struct tn_size *sizes, struct tn_node *node,
     if (unknown != 0) {
         *group = NULL;
         return tn__sizes_refuse(unknown, why, why_size);
-    }
-    if (sizes == NULL) {
-        warn_of_first_symbol(node, "tn_group_open");
     }
     tn__node_note_opening(node, true);
     int error = tn__own_group_open(node, &own, group, why, why_size);

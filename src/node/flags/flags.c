@@ -441,6 +441,53 @@ const char *tn__flags_unknown_variable(const struct tn__flags_program *program, 
     return NULL;
 }
 
+static bool ends_with(const char *name, const char *end)
+{
+    return strlen(name) >= strlen(end) && strcmp(name + strlen(name) - strlen(end), end) == 0;
+}
+
+/* For a Service X, Kubernetes sets X_SERVICE_HOST, X_SERVICE_PORT, X_SERVICE_PORT_NAME,
+ * X_PORT=tcp://..., and several that begin like X_PORT_2379_TCP. */
+static bool is_of_service(const char *name, const char *value)
+{
+    bool has_number = false;
+    for (const char *at = strstr(name, "_PORT_"); at != NULL; at = strstr(at + 1, "_PORT_")) {
+        has_number = has_number || strspn(at + strlen("_PORT_"), "0123456789") > 0;
+    }
+    return has_number || ends_with(name, "_SERVICE_HOST") ||
+           strstr(name, "_SERVICE_PORT") != NULL ||
+           (ends_with(name, "_PORT") && strstr(value, "://") != NULL);
+}
+
+/* A typing error in TENURED_PEERS would make each machine a cluster of its own. An empty variable
+ * counts as unset. A program that shares its flags may have variables of its own. */
+static bool check_variables(struct tn__flags *options)
+{
+    const struct tn__flags_program *program = options->program;
+    for (char **at = environ; program->environment_owner != NULL && *at != NULL; at++) {
+        const size_t prefix_bytes = strlen(program->environment);
+        const char *value = strchr(*at, '=');
+        char name[ITEM_BYTES];
+        snprintf(name, sizeof(name), "%.*s", (int)strcspn(*at, "="), *at);
+        if (strncmp(name, program->environment, prefix_bytes) != 0 || value == NULL ||
+            value[1] == '\0' || is_variable(program->environment_owner, *at) ||
+            is_of_service(name, value)) {
+            continue;
+        }
+        const struct tn__flag *option =
+            tn__flags_nearest_option(program, name + prefix_bytes, program->shares);
+        if (option != NULL) {
+            char nearest[VARIABLE_BYTES];
+            name_variable(program->environment, option, nearest);
+            return tn__flags_refuse(options,
+                                    "%s is set in the environment, and there is no such option. "
+                                    "Correct or unset it. The nearest is %s",
+                                    name, nearest);
+        }
+    }
+    return true;
+}
+
 static bool read_variable(struct tn__flags *options, size_t index, const char *prefix)
 {
     const struct tn__flag *option = &options->program->options[meant(options, index)];
@@ -551,7 +598,7 @@ enum tn__flags_outcome tn__flags_read(struct tn__flags *options,
         return TN_FLAGS_SHOWN;
     }
     if (!read_flags(options, argc, argv) || !check_arguments(options) ||
-        !read_environment(options)) {
+        !check_variables(options) || !read_environment(options)) {
         return TN_FLAGS_WRONG;
     }
     return TN_FLAGS_GO_ON;

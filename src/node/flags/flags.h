@@ -85,6 +85,8 @@ struct tn__flags_program {
     const char *name;
     const char *summary;     /* what it is, one line */
     const char *environment; /* "TENURED_": the prefix of its variables */
+    /* A variable with that prefix is refused if this program has no such option. NULL: none is. */
+    const struct tn__flags_program *environment_owner;
     const char *others;      /* heading in --help-all for options with another prefix */
     const char *examples;    /* lines behind the usage in --help, or NULL */
     const struct tn__flag *options;

@@ -1,10 +1,12 @@
 /* Suggestions for mistyped words: see flags_guess.h. */
 #include "node/flags/flags_guess.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
 #define WORD_BYTES_MAX 63U
+#define DISSIMILAR (WORD_BYTES_MAX + 1)
 #define FAR UINT32_MAX
 
 struct nearest {
@@ -42,22 +44,29 @@ static uint32_t count_edits(const char *word, size_t word_bytes, const char *nam
 }
 
 /*
- * Store `name` in `nearest` if it is the most similar one to `word` so far. Similar means within
- * one edit (two for a word of over 4 bytes), or that one is a prefix of the other.
+ * The edit distance, plus DISSIMILAR if the two are not similar. Similar means within one edit (two
+ * for a word of over 4 bytes), or that one is a prefix of the other.
  */
-static void consider(struct nearest *nearest, const char *word, const char *name)
+static uint32_t rank_name(const char *word, const char *name)
 {
     size_t word_bytes = strlen(word);
     size_t name_bytes = strlen(name);
     size_t shorter = word_bytes < name_bytes ? word_bytes : name_bytes;
     if (word_bytes > WORD_BYTES_MAX || name_bytes > WORD_BYTES_MAX) {
-        return;
+        return FAR;
     }
     uint32_t distance = count_edits(word, word_bytes, name, name_bytes);
     bool is_near = distance <= (word_bytes > 4 ? 2U : 1U) ||
                    (shorter >= 3 && memcmp(word, name, shorter) == 0);
-    if (is_near && distance > 0 && distance < nearest->distance) {
-        *nearest = (struct nearest){name, distance};
+    return is_near ? distance : distance + DISSIMILAR;
+}
+
+/* Store `name` in `nearest` if it is similar to `word`, and the most similar one so far. */
+static void consider(struct nearest *nearest, const char *word, const char *name)
+{
+    uint32_t rank = rank_name(word, name);
+    if (rank > 0 && rank < DISSIMILAR && rank < nearest->distance) {
+        *nearest = (struct nearest){name, rank};
     }
 }
 
@@ -94,4 +103,27 @@ struct tn__flags_guess tn__flags_guess_option(const struct tn__flags_program *pr
         }
     }
     return guess_of(&nearest, "--");
+}
+
+const struct tn__flag *tn__flags_nearest_option(const struct tn__flags_program *program,
+                                                const char *variable, bool must_be_similar)
+{
+    char word[WORD_BYTES_MAX + 1] = "";
+    for (size_t i = 0; i < WORD_BYTES_MAX && variable[i] != '\0'; i++) {
+        word[i] = (char)(variable[i] == '_' ? '-' : tolower((unsigned char)variable[i]));
+    }
+    const struct tn__flag *nearest = NULL;
+    uint32_t best = must_be_similar ? DISSIMILAR : FAR;
+    for (size_t i = 0; i < program->options_count; i++) {
+        uint32_t rank = rank_name(word, program->options[i].name);
+        /* A missing end is likelier than a surplus one: CLUSTER_KEY means CLUSTER_KEY_FILE. */
+        if (rank < DISSIMILAR && strncmp(program->options[i].name, word, strlen(word)) == 0) {
+            rank = (rank + 1) / 2;
+        }
+        if (rank < best && !program->options[i].refused) {
+            nearest = &program->options[i];
+            best = rank;
+        }
+    }
+    return nearest;
 }

@@ -20,4 +20,9 @@ struct tn__flags_guess tn__flags_guess_option(const struct tn__flags_program *pr
                                               const struct tn__flags_command *command,
                                               const char *word);
 
+/* The option whose name is nearest to `variable`, which is the name of an environment variable
+ * without the program's prefix. NULL: it `must_be_similar`, and none is. */
+const struct tn__flag *tn__flags_nearest_option(const struct tn__flags_program *program,
+                                                const char *variable, bool must_be_similar);
+
 #endif

@@ -444,6 +444,9 @@ static bool take_data_dir(struct tn__node_flags *read, struct tn_node_options *o
 {
     struct tn__flags *flags = &read->flags;
     const char *given = tn__flag_text(flags, "data-dir");
+    if (given != NULL || tn__flag_given(flags, "diskless")) {
+        options->diskless = tn__flag_switch(flags, "diskless");
+    }
     if (tn__flag_switch(flags, "diskless")) {
         options->data_dir = NULL;
         return given == NULL ||
@@ -451,7 +454,7 @@ static bool take_data_dir(struct tn__node_flags *read, struct tn_node_options *o
     }
     if (given != NULL) {
         options->data_dir = given;
-    } else if (options->data_dir == NULL) {
+    } else if (options->data_dir == NULL && options->diskless == 0) {
         snprintf(read->data_dir, sizeof(read->data_dir), "%s.tenure", options->name);
         options->data_dir = read->data_dir;
     }
@@ -476,7 +479,7 @@ static void report_two_addresses(const struct tn__node_flags *read,
     }
 }
 
-/* A typing error in TENURED_PEERS would make each machine a cluster of its own. */
+/* Those that tn__flags_read() does not refuse, such as ETCD_ ones. */
 static void report_unknown_variables(const struct tn__flags_program *program)
 {
     const char *variable;

@@ -55,9 +55,7 @@ static const struct tn__flag option_table[] = {
             "data directory; made if it is missing\n[./NAME.tenure; tenured: ./NAME.etcd if only "
             "that\nexists]",
             .argument = "DIR"),
-    TN_FLAG(SWITCH, "diskless",
-            "no data directory, and no fencing tokens; no member\nadopts a lock when the lock's "
-            "member fails"),
+    TN_FLAG(SWITCH, "diskless", "no data directory, and no fencing tokens"),
     TN_FLAG(LISTEN, "listen-client",
             "where to listen for clients, also unix://PATH\n[tenured: 127.0.0.1:2379, other "
             "programs: none]",
@@ -394,6 +392,7 @@ const struct tn__flags_program tn__daemon_program = {
                 "  tenure setup --name a --listen-peer a:2380 --join a:2380,b:2380,c:2380 --first\n"
                 "  systemctl enable --now tenured\n",
     .environment = "TENURED_",
+    .environment_owner = &tn__daemon_program,
     .others =
         "tenured can be started in the place of etcd. It knows these options of etcd, also as\n"
         "environment variables: ETCD_INITIAL_CLUSTER or TENURED_INITIAL_CLUSTER for\n"
@@ -411,6 +410,7 @@ const struct tn__flags_program tn__daemon_program = {
 
 const struct tn__flags_program tn__shared_program = {
     .environment = "TENURED_",
+    .environment_owner = &tn__daemon_program,
     .options = option_table,
     .options_count = SHARED_COUNT,
     .shares = true,

@@ -108,8 +108,7 @@ struct tn__forward_reply {
     uint32_t waiting; /* WHO: all clients that wait, of which the first are in `waiters` */
     uint32_t waiters_count;
     uint64_t number; /* of the request. EVENT: its `connection` */
-    /* Of the request. EVENT: a time that the receiver's clock had reached when the event was sent;
-     * 0.5.0 sends 0. */
+    /* Of the request. EVENT: a time that the receiver's clock had reached at the sending. */
     tn_time sent;
     /* Counted from `sent` (C14): the time of a lock. WHO: that of the owner's lease. */
     tn_time valid_ns;

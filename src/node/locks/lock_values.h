@@ -89,7 +89,6 @@ enum tn__client_verdict {
     TN__CLIENT_UNCHECKED,    /* C17: that member can't check the user now */
     TN__CLIENT_NO_SUCCESSOR, /* the member that is to lead does not vote */
     TN__CLIENT_NO_PORT,      /* that member has no client port */
-    /* From TN_FEATURE_ADOPTION on: */
     TN__CLIENT_UNCONFIRMED,  /* H15: no majority has accepted the renewal without the tag yet */
     TN__CLIENT_CANNOT_ADOPT, /* C19: this node can't now, and another one may */
     TN__CLIENT_ADOPTING,     /* C19: the adoption of this lock is not decided yet */
@@ -102,10 +101,9 @@ enum tn__client_verdict {
     TN__CLIENT_NO_VOTE,
     TN__CLIENT_NO_MAJORITY, /* for an adoption; or this member does not vote yet */
     TN__CLIENT_NO_ENTROPY,
-    TN__CLIENT_REVOKED,     /* the client has lost its access while it waited */
-    TN__CLIENT_NOT_OFFERED, /* at this feature level */
-    TN__CLIENT_OPENING,     /* this member has just learned of the store */
-    TN__CLIENT_CONGESTED,   /* too many requests wait for other members */
+    TN__CLIENT_REVOKED,   /* the client has lost its access while it waited */
+    TN__CLIENT_OPENING,   /* this member has just learned of the store */
+    TN__CLIENT_CONGESTED, /* too many requests wait for other members */
 };
 
 enum tn__client_answer_kind {

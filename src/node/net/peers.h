@@ -224,7 +224,7 @@ void tn__peers_learn(struct tn__peers *peers, const struct tn__roster *roster,
 void tn__peers_state_last_write(struct tn__peers *peers, struct tn__last_write last_write);
 
 /* What the last call to this address has found, within 10 s. Begins another call, at most one a
- * tick. Valid until the loop goes on. Precondition: the newcomer's `arrival` is not proved, and
+ * tick. Valid until the loop goes on. Precondition: the newcomer has no key or certificate, and
  * `address` comes from an operator, not from a stranger. */
 const struct tn__hello_found *tn__peers_call_back(struct tn__peers *peers, const char *address,
                                                   const struct tn__hello_arrival *arrival);

@@ -125,7 +125,7 @@ const struct tn__hello_found *tn__peers_call_back(struct tn__peers *peers, const
                                                   const struct tn__hello_arrival *arrival)
 {
     static const struct tn__hello_found not_yet = {.state = TN_FOUND_NOT_YET};
-    tn_assert(address[0] != '\0' && !arrival->is_proved);
+    tn_assert(address[0] != '\0' && (!arrival->is_proved || arrival->is_only_local));
     struct call_back *unused = NULL;
     for (uint32_t i = 0; i < TN__PEERS_CALLS_MAX; i++) {
         struct call_back *call = &peers->calls[i];

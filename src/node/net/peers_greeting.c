@@ -261,9 +261,7 @@ void tn__link_refused(struct link *link, const uint8_t *bytes,
     uint32_t member = tn__link_is_unproved(link) ? TN_HELLO_NO_MEMBER : link->member;
     struct tn__stream *stream = link->stream;
     if (member != TN_HELLO_NO_MEMBER) {
-        link->refusal_cause = cause != TN_REFUSAL_NO_CAUSE
-                                  ? cause
-                                  : tn__refusal_cause_in_words(refusal.text, header->version);
+        link->refusal_cause = cause;
     }
     tn__link_forget(link, TN_MEMBER_REFUSED, refusal.error, why);
     if (member != TN_HELLO_NO_MEMBER) {
@@ -319,13 +317,18 @@ static const char *find_addresses(const struct peer *peer, const struct tn__hell
     return peer != NULL ? peer->is.addresses : theirs->members.addresses[place];
 }
 
+static bool is_only_local(const struct link *link)
+{
+    struct tn__address remote;
+    return !tn__link_is_certified(link) && link->peers->key.length == 0 &&
+           tn__address_parse(&remote, tn__stream_remote(link->stream), NULL, 0) == 0 &&
+           tn__address_is_loopback(&remote);
+}
+
 /* Without a cluster key and checked certificates, only programs on this machine are believed. */
 static bool is_known_stranger(const struct link *link)
 {
-    struct tn__address remote;
-    return tn__link_is_certified(link) || link->peers->key.length > 0 ||
-           (tn__address_parse(&remote, tn__stream_remote(link->stream), NULL, 0) == 0 &&
-            tn__address_is_loopback(&remote));
+    return tn__link_is_certified(link) || link->peers->key.length > 0 || is_only_local(link);
 }
 
 /* Send a HELLO, and end the connection. Returns false: the link is gone. */
@@ -367,9 +370,7 @@ static const char *offer_cluster_name(const struct tn__peers *peers, const struc
     if (text.length <= REFUSAL_BYTES_SHOWN) {
         memcpy(answer->why, named, text.length + 1);
     }
-    return theirs->node == TN_HELLO_NEWCOMER && theirs->version_max >= TN_PROTOCOL_VERSION_LEVELS
-               ? peers->cluster_name
-               : "";
+    return theirs->node == TN_HELLO_NEWCOMER ? peers->cluster_name : "";
 }
 
 /* Give the HELLO to the owner. Until the sender's certificate has shown that it may speak for a
@@ -384,6 +385,7 @@ static bool ask_owner(struct link *link, const struct tn__hello *theirs)
                                         .connection = link->connection,
                                         .is_fallback = link->is_fallback,
                                         .is_proved = is_known_stranger(link),
+                                        .is_only_local = is_only_local(link),
                                         .has_tls = tn__stream_tls(link->stream) != NULL};
     if ((link->member == TN_HELLO_NO_MEMBER || link->is_fallback) &&
         has_objection(link, find_addresses(peer, theirs), theirs->name, objection,
@@ -410,10 +412,8 @@ static bool ask_owner(struct link *link, const struct tn__hello *theirs)
     }
     link->accepted = answer.accepted;
     const char *name = offer_cluster_name(peers, theirs, &answer);
-    bool reads_cause = tn__refusal_is_known(answer.cause, theirs->version_max);
     link->refusal_cause = answer.cause;
-    return answer.error == 0 || refuse_with(link, answer.error, answer.why, name,
-                                            reads_cause ? answer.cause : TN_REFUSAL_NO_CAUSE);
+    return answer.error == 0 || refuse_with(link, answer.error, answer.why, name, answer.cause);
 }
 
 /* Both sides have accepted. False: the link is gone. */
@@ -494,6 +494,18 @@ static bool take_consent(struct link *link, const uint8_t *bytes, uint32_t frame
     return true;
 }
 
+/* Its HELLO may have another layout, so only the header is read. Both sides log the sentence. */
+static bool refuse_old_program(struct link *link)
+{
+    char why[TN_WHY_BYTES_MAX + 1];
+    const char *release = link->peers->hello.release;
+    snprintf(why, sizeof(why),
+             "tenure " TN_RELEASE_BELOW_FLOOR " and older cannot work with %s. Upgrade all members "
+             "to 0.9.0 first, or stop all and start them with %s",
+             release, release);
+    return tn__link_refuse(link, TN_ERROR_VERSION, why);
+}
+
 bool tn__link_greet(struct link *link, const uint8_t *bytes, uint32_t frame_bytes)
 {
     tn_assert(link->phase != LINK_CONNECTED && link->phase != LINK_DIALLING);
@@ -525,12 +537,11 @@ bool tn__link_greet(struct link *link, const uint8_t *bytes, uint32_t frame_byte
     if (fault == TN_FRAME_FAULT_NONE && header.kind != TN_FRAME_HELLO) {
         fault = TN_FRAME_FAULT_KIND;
     }
+    if (fault == TN_FRAME_FAULT_NONE && header.version < TN_PROTOCOL_VERSION_FLOOR) {
+        return refuse_old_program(link);
+    }
     struct tn__hello theirs;
     if (fault == TN_FRAME_FAULT_NONE && tn__hello_read(bytes, &header, &theirs) != 0) {
-        if (header.version < TN_PROTOCOL_VERSION_MIN) {
-            return tn__link_refuse(link, TN_ERROR_VERSION,
-                                   "the other program is of release c710730: upgrade it");
-        }
         fault = TN_FRAME_FAULT_ITEM;
     }
     if (fault != TN_FRAME_FAULT_NONE) {

@@ -1,17 +1,21 @@
 /* See candidacy.h. */
 #include "node/replica/candidacy.h"
 
-#include "common/node_base/feature_level.h"
 #include "common/base/numbers.h"
 #include "paxos/lease/lease_intervals.h"
 #include "paxos/lease/lease_stretch.h"
 #include "paxos/lease/quorum.h"
+#include "node/replica/durable/replica_budget.h"
 #include "node/replica/durable/replica_witness.h"
+#include "node/replica/members/planner.h"
 #include "node/replica/peers/group_report.h"
 #include "node/replica/peers/replica_delays.h"
 #include "node/replica/peers/replica_health.h"
 #include "node/replica/peers/replica_links.h"
 #include "node/replica/replica_give_way.h"
+
+/* K9: a shorter wait for space costs the writers less than a change of the leader. */
+#define SPACE_PATIENCE_NS (2 * TN_SECOND)
 
 /* An owner of the lease that is still in Phase 1 counts as a candidate. */
 enum tn__stall_verdict tn__replica_stall_verdict(const struct tn__replica_group *group, bool owns)
@@ -68,6 +72,9 @@ enum tn__unfit tn__replica_why_not_lead(const struct tn__replica_group *group, b
     if (tn__replica_leaves_lead(group)) {
         return TN_UNFIT_HOLDS_UP_CHANGES;
     }
+    if (tn__replica_leaves_lead_for_space(group, leads)) {
+        return TN_UNFIT_WAITS_FOR_SPACE;
+    }
     if (group->way.is_isolated && !leads) {
         return TN_UNFIT_ISOLATED;
     }
@@ -108,13 +115,51 @@ static bool can_peer_lead(const struct tn__replica_group *group, uint32_t member
 {
     const struct tn__replica *replica = group->replica;
     const struct tn__way_report *report = &group->way.reports[member];
-    if (report->at != 0 && replica->now - report->at < replica->lease_ns[group->table]) {
+    if (report->at != 0 && replica->now - report->at < tn__replica_way_lease(group)) {
         return report->can_lead;
     }
     uint32_t obstacles = TN_TROUBLE_HALTED | TN_TROUBLE_STUCK | TN_TROUBLE_ISOLATED;
     return !tn__roster_is_witness(&replica->members.roster, member) &&
            (tn__comparison_other_tables(&group->comparison) >> member & 1U) == 0 &&
            (tn__replica_troubles(replica, member) & obstacles) == 0;
+}
+
+/* The other members that are connected, and have reported that they can vote in the group. */
+static tn_member_set find_sound_peers(const struct tn__replica_group *group)
+{
+    const struct tn__replica *replica = group->replica;
+    tn_member_set sound = 0;
+    tn_member_set left =
+        group->peers & tn__replica_connected_peers(replica) & replica->health.have_reported;
+    for (; left != 0; left &= left - 1) {
+        bool can_vote = tn__replica_can_peer_vote(group, (uint32_t)__builtin_ctz(left));
+        sound |= can_vote ? tn__first_member(left) : 0;
+    }
+    return sound;
+}
+
+/* The cluster log never waits. But its leader must see the groups follow a change of members. */
+bool tn__replica_leaves_lead_for_space(const struct tn__replica_group *group, bool leads)
+{
+    const struct tn__replica *replica = group->replica;
+    if (!tn__disk_budget_waits(&replica->disk_budget) ||
+        replica->now < replica->disk_budget.waits_since + SPACE_PATIENCE_NS ||
+        (group->id == replica->members.group && tn__plan_changing(&replica->members.roster) == 0)) {
+        return false;
+    }
+    struct tn_log_status status;
+    tn_log_status(group->log, replica->now, &status);
+    tn_member_set sound = find_sound_peers(group) & status.voters;
+    tn_member_set writing = sound & ~tn__replica_waiting_peers(replica);
+    tn_member_set electors = leads ? writing : sound | tn__member_bit(tn__replica_self(replica));
+    for (; writing != 0; writing &= writing - 1) {
+        uint32_t i = (uint32_t)__builtin_ctz(writing);
+        tn_member_set reached = electors & tn__replica_reached_by(replica, i) & status.voters;
+        if (can_peer_lead(group, i) && tn__quorum_reached(reached, status.voters)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool tn__replica_has_better_leader(const struct tn__replica_group *group)
@@ -148,8 +193,7 @@ static bool is_distant_alone(const struct tn__replica_group *group)
     const struct tn__replica *replica = group->replica;
     tn_time trip_ns = tn__lease_late_trip(&replica->round_trips, tn__replica_all_voters(replica),
                                           tn__replica_self(replica));
-    return tn__replica_level(replica) >= TN_FEATURE_STRETCHING &&
-           tn__lease_is_too_short(replica->lease_ns[group->table], trip_ns) &&
+    return tn__lease_is_too_short(replica->lease_ns[group->table], trip_ns) &&
            tn__replica_has_better_leader(group);
 }
 

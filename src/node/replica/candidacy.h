@@ -10,6 +10,11 @@
  * and a hanging disk then count only after give_way.h has found a better leader. */
 enum tn__unfit tn__replica_why_not_lead(const struct tn__replica_group *group, bool leads);
 
+/* K9: has the log waited for space for 2 s, while another member can do better? A leader needs a
+ * successor with a majority in which no log waits. A candidate stands back for any successor that
+ * does not wait itself. So a group keeps a leader, for its reads, if all its members wait. */
+bool tn__replica_leaves_lead_for_space(const struct tn__replica_group *group, bool leads);
+
 /* What follows from a disk that hangs, in a group with a leader lease. */
 enum tn__stall_verdict tn__replica_stall_verdict(const struct tn__replica_group *group, bool owns);
 

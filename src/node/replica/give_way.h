@@ -62,10 +62,8 @@
  * probe each way between two members.
  * Any member tests its links if another one keeps querying, and they exchange no long frames.
  *
- * Below TN_FEATURE_GIVING_WAY there are no queries. The leader then writes the reports itself, for
- * the voters that have synced more than it has. That finds a disk that hangs.
- *
- * A state machine that is stuck holds up no other member's values. lag.h covers it.
+ * A state machine that is stuck holds up no other member's values. lag.h covers it. A log that
+ * waits for disk space needs no queries, as the health reports show it. candidacy.h covers it.
  */
 #ifndef TN_REPLICA_GIVE_WAY_H
 #define TN_REPLICA_GIVE_WAY_H
@@ -98,12 +96,11 @@ struct tn__way_view {
     uint32_t self;
     uint32_t window_slots;
     tn_member_set voters;
-    tn_member_set guests; /* members whose values wait in this leader's queue */
-    tn_member_set poor;   /* the other members that are slow or suspect */
-    bool leads;           /* or is about to */
-    bool is_cluster_log;  /* only that log looks for bad links */
-    uint64_t proposed;    /* the highest slot that this member has proposed */
-    /* The rest is zero below TN_FEATURE_DELAYS. */
+    tn_member_set guests;   /* members whose values wait in this leader's queue */
+    tn_member_set poor;     /* the other members that are slow or suspect */
+    bool leads;             /* or is about to */
+    bool is_cluster_log;    /* only that log looks for bad links */
+    uint64_t proposed;      /* the highest slot that this member has proposed */
     tn_member_set late;     /* the links to these members have a delay of L / 2 (health.h) */
     tn_member_set arriving; /* a part of a long frame of these members has arrived within L */
     tn_time delays_ns[TN_MEMBERS_MAX]; /* as each member has reported its own */

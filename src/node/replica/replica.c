@@ -8,6 +8,7 @@
 #include "paxos/lease/lease_intervals.h"
 #include "paxos/lease/lease_locks.h"
 #include "paxos/lease/quorum.h"
+#include "node/replica/members/replica_date.h"
 #include "node/replica/peers/replica_delays.h"
 #include "node/replica/peers/replica_health.h"
 #include "node/replica/peers/replica_links.h"
@@ -123,8 +124,9 @@ struct tn__replica *tn__replica_init(void *memory, const struct tn__replica_opti
     replica->stops_due_at = TN_TIME_NEVER;
     replica->members.look_at = TN_TIME_NEVER;
     replica->members.group = TN_NO_GROUP;
+    replica->members.date_ns = options->date_ns;
     replica->members.places = options->places != 0 ? options->places : TN_MEMBERS_MAX;
-    replica->frames.level = options->level != 0 ? options->level : TN_FEATURE_LEVEL_FIRST;
+    replica->frames.level = options->level != 0 ? options->level : TN_FEATURE_LEVEL_FLOOR;
     tn__levels_init(&replica->levels,
                     options->level_known != 0 ? options->level_known : TN_FEATURE_LEVEL,
                     replica->frames.level, options->frames.restart_word);
@@ -151,7 +153,7 @@ struct tn__replica *tn__replica_init(void *memory, const struct tn__replica_opti
         tn_lease_status(replica->lease, 0, &status);
         tn_assert(status.self == options->frames.self);
         tn__replica_begin_times(replica);
-        tn__lease_read_tags(replica->lease);
+        tn__lease_use_tags(replica->lease);
         tn__lease_limit_yielding(replica->lease, tn__replica_may_yield, replica);
     }
     return replica;
@@ -237,9 +239,6 @@ static void step_lease(struct tn__replica *replica, const struct tn_event *event
 {
     struct tn_effects *effects = &replica->effects;
     const struct tn__replica_world *world = &replica->world;
-    if (event->kind != TN_EVENT_FRAME && tn__replica_level(replica) >= TN_FEATURE_ADOPTION) {
-        tn__lease_use_tags(replica->lease); /* a request or a timer precedes each attempt */
-    }
     tn_lease_step(replica->lease, event, effects);
     tn_assert(effects->records_count <= TN_EFFECT_RECORDS_MAX);
     tn_assert(effects->messages_count <= TN_EFFECT_MESSAGES_MAX);
@@ -452,6 +451,8 @@ void tn__replica_connected(struct tn__replica *replica, uint32_t member, uint64_
     replica->frames.awaits_bulk |= replica->groups_count > 0 ? 1U << member : 0;
     if (member < TN_MEMBERS_MAX) {
         replica->members.seen_at[member] = replica->now;
+        replica->members.date_floors[member] = program->date_floor;
+        tn__replica_follow_date(replica);
         tn__health_connected(&replica->health.links[member], restart_word, replica->now,
                              tn__replica_shortest_lease(replica));
     }

@@ -218,10 +218,11 @@ struct tn__replica_options {
     struct tn__crash_notes *notes;   /* in memory that the reporter reads; NULL: there is none */
     uint32_t groups_max;             /* at most TN_GROUPS_MAX */
     uint32_t places;                 /* that members can have; 0: TN_MEMBERS_MAX */
-    uint32_t level;                  /* the feature level of the node file; 0: the first */
+    uint32_t level;                  /* the feature level of the node file; 0: the floor */
     uint32_t level_known;            /* the highest that this program knows; 0: TN_FEATURE_LEVEL */
     uint64_t witness_bytes_max;      /* X5; 0: TN_WITNESS_BYTES_DEFAULT */
     uint64_t value_budget_bytes;     /* 0: TN_VALUE_BUDGET_BYTES_DEFAULT */
+    uint64_t date_ns; /* F5: since 1970, at tn__replica_begin_members(); 0: the world has none */
 };
 
 /* ---- The struct: the runtime, the simulator and the API read it, too ------------------------- */
@@ -264,7 +265,6 @@ struct tn__group_stop {
     tn_member_set unanswered; /* ANNOUNCED: these members may still need an answer */
     tn_time begun_at;
     tn_time calls_end_at;   /* then open proposals and reads are ended; NEVER: that is done */
-    tn_time answers_end_at; /* ANNOUNCED: from then on `unanswered` does not count */
     tn_time ends_at;        /* then the group counts as stopped, whatever is left */
 };
 
@@ -365,6 +365,9 @@ struct tn__replica_members {
     tn_time kept_up_since;  /* this learner has what the voters have; 0: it lacks some */
     tn_time level_until;    /* U5: the wait for others to store the decided level ends */
     tn_time seen_at[TN_MEMBERS_MAX]; /* when it came, connected or left; or this node's start */
+    uint64_t date_ns;                /* F5: that of the options */
+    tn_time date_at;                 /* when it was that date */
+    uint64_t date_floors[TN_MEMBERS_MAX]; /* F5: of each founder's last HELLO; 0: none */
 };
 
 struct tn__replica {
@@ -403,6 +406,7 @@ struct tn__replica {
 
     struct tn__value_budget budget;
     struct tn__disk_budget disk_budget;
+    tn_time copy_paused_at; /* K9: the start of the last pause for a receiver (transfer.h) */
     uint64_t witness_bytes_max;
     uint32_t groups_max;
     uint32_t groups_count;   /* here or leaving */
@@ -493,7 +497,7 @@ void tn__replica_report_health(struct tn__replica *replica, uint32_t of_world, t
                                uint64_t random);
 
 /* The troubles of this member, or those that another one has reported. Of a member that is not
- * connected, or below TN_FEATURE_HEALTH, none are known. */
+ * connected, none are known. */
 uint32_t tn__replica_troubles(const struct tn__replica *replica, uint32_t member);
 
 /* W4: does a write of the WAL wait for free space, or its opening? */
@@ -517,8 +521,7 @@ struct tn__members_view tn__replica_view(const struct tn__replica *replica);
 
 /* A node asks to become a member. 0: it is one. TN_ERROR_BUSY: the cluster decides it just now, so
  * ask again. Errors: those of tn__plan_admission(), some with an obstacle;
- * TN_ERROR_WRONG_CONFIGURATION (the members of this cluster are fixed); TN_ERROR_VERSION (the
- * feature level has no witnesses). */
+ * TN_ERROR_WRONG_CONFIGURATION (the members of this cluster are fixed). */
 int tn__replica_admit(struct tn__replica *replica, const struct tn__newcomer *newcomer,
                       struct tn__obstacle *obstacle, tn_time now, uint64_t random);
 
@@ -679,12 +682,6 @@ void tn__replica_sized(struct tn__replica *replica, uint32_t group, uint64_t byt
  * already. */
 bool tn__replica_hold(struct tn__replica *replica, uint32_t group, uint64_t slot, tn_time now,
                       uint64_t random);
-
-/* tn_group_truncate(). Errors: TN_ERROR_CLOSED; TN_ERROR_INVALID (the slot is not executed);
- * TN_ERROR_NOT_FOUND (a machine has neither covered() nor save()); TN_ERROR_VERSION (the feature
- * level is too low). */
-int tn__replica_truncate(struct tn__replica *replica, uint32_t group, uint64_t slot, tn_time now,
-                         uint64_t random);
 
 /* The turn ends: propose the gathered calls, unless `waits` is true, and run the callbacks of the
  * calls that have ended. Returns how many calls have got slots. */
@@ -906,6 +903,8 @@ void tn__replica_drop_due(struct tn__replica_group *group);
 
 /* replica_transfer.c: have pieces of a checkpoint read, written and sent (K2). */
 void tn__replica_look_at_transfer(struct tn__replica_group *group);
+/* K9: call this periodically. It notices that a receiver has caught up. */
+void tn__replica_poll_transfer(struct tn__replica_group *group);
 void tn__replica_begin_transfer(struct tn__replica_group *group);
 void tn__replica_transfer_message(struct tn__replica_group *group,
                                   const struct tn_log_message *message, const void *bytes,

@@ -3,7 +3,6 @@
 
 #include "common/base/assert.h"
 #include "common/base/bytes.h"
-#include "common/node_base/feature_level.h"
 #include "common/base/numbers.h"
 #include "paxos/lease/quorum.h"
 #include "node/replica/candidacy.h"
@@ -19,8 +18,8 @@ enum { WAY_IS_QUICK = 1, WAY_CAN_LEAD = 2, WAY_IS_QUERY = 4 };
 /* No time or slot in a report is beyond this, so that sums never overflow. */
 #define WAY_NUMBER_MAX (1ULL << 62)
 
-/* L of give_way.h. A witness does not know the lease of a group. */
-static tn_time lease_time_of(const struct tn__replica_group *group)
+/* A witness does not know the lease of a group. */
+tn_time tn__replica_way_lease(const struct tn__replica_group *group)
 {
     return group->table >= 0 ? group->replica->lease_ns[group->table]
                              : tn__log_election_ns(group->log);
@@ -86,7 +85,6 @@ static void send_way_report(const struct tn__replica_group *group, tn_member_set
     tn_log_status(group->log, replica->now, &status);
     const struct tn__way_report own = make_own_report(group, &status, lease_ns);
     uint8_t note[TN_WAY_REPORT_BYTES];
-    tn_assert(tn__replica_level(replica) >= TN_FEATURE_GIVING_WAY);
     flags |= (own.is_quick ? WAY_IS_QUICK : 0U) | (own.can_lead ? WAY_CAN_LEAD : 0U);
     tn__put_u64(note, TN_WAY_REPORT_KIND);
     tn__put_u32(note + 8, group->id);
@@ -152,7 +150,7 @@ bool tn__is_way_note(struct tn__span note)
 bool tn__replica_take_way_note(struct tn__replica *replica, uint32_t member, struct tn__span note)
 {
     const uint8_t *at = note.at;
-    if (note.count != TN_WAY_REPORT_BYTES || tn__replica_level(replica) < TN_FEATURE_GIVING_WAY ||
+    if (note.count != TN_WAY_REPORT_BYTES ||
         (tn__get_u64(at + 16) | tn__get_u64(at + 24) | tn__get_u64(at + 32)) >= WAY_NUMBER_MAX) {
         return false;
     }
@@ -180,12 +178,12 @@ bool tn__replica_take_way_note(struct tn__replica *replica, uint32_t member, str
     }
     if (report->waits_ns != 0 && group->way.check_at == 0 && tn__log_is_proposer(group->log)) {
         tn__way_watch(&group->way, tn__log_progress(group->log), replica->now,
-                      lease_time_of(group));
-        send_way_report(group, find_way_peers(group), WAY_IS_QUERY, lease_time_of(group));
+                      tn__replica_way_lease(group));
+        send_way_report(group, find_way_peers(group), WAY_IS_QUERY, tn__replica_way_lease(group));
         tn__replica_follow(replica, group);
     }
     if ((flags & WAY_IS_QUERY) != 0 && is_repeated && !is_partner(group, member, lease_ns)) {
-        tn__way_begin_test(&group->way, replica->now, lease_time_of(group));
+        tn__way_begin_test(&group->way, replica->now, tn__replica_way_lease(group));
         tn__replica_follow(replica, group);
     }
     return true;
@@ -200,23 +198,7 @@ void tn__replica_watch_way(struct tn__replica_group *group)
     }
     const struct tn__log_progress progress = tn__log_progress(group->log);
     if (progress.wait != TN_WAIT_NONE && !tn__replica_is_alone(group->replica)) {
-        tn__way_watch(&group->way, progress, group->replica->now, lease_time_of(group));
-    }
-}
-
-/* Below TN_FEATURE_GIVING_WAY the votes show which disks work. All links count as sound. */
-static void infer_reports(struct tn__replica_group *group, struct tn__way_view *view)
-{
-    const struct tn__replica *replica = group->replica;
-    tn_member_set ahead = tn__log_synced_more(group->log) & find_way_peers(group);
-    view->own.hears = view->voters;
-    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
-        group->way.reports[i] = (struct tn__way_report){
-            .at = (ahead >> i & 1U) != 0 ? view->now : 0,
-            .committed = view->own.committed,
-            .hears = view->voters,
-            .is_quick = true,
-            .can_lead = !tn__roster_is_witness(&replica->members.roster, i)};
+        tn__way_watch(&group->way, progress, group->replica->now, tn__replica_way_lease(group));
     }
 }
 
@@ -225,7 +207,7 @@ static void infer_reports(struct tn__replica_group *group, struct tn__way_view *
 static bool hangs_in(const struct tn__replica_group *cluster)
 {
     return cluster->line.appended > cluster->line.durable &&
-           tn__replica_disk_holds_up(cluster->replica, lease_time_of(cluster));
+           tn__replica_disk_holds_up(cluster->replica, tn__replica_way_lease(cluster));
 }
 
 /* Has this member reported neither isolation nor a faulty disk? */
@@ -255,8 +237,7 @@ static bool can_others_take_steps(const struct tn__replica_group *group)
  * the next step of a change is due, although the cluster log may still have room for it. */
 static bool holds_up_change(const struct tn__replica *replica)
 {
-    return tn__replica_level(replica) >= TN_FEATURE_GROUP_REPORTS &&
-           tn__plan_changing(&replica->members.roster) != 0 &&
+    return tn__plan_changing(&replica->members.roster) != 0 &&
            (tn__replica_disk_flags(replica) & TN_DISK_FAULTY) != 0;
 }
 
@@ -293,7 +274,7 @@ void tn__replica_follow_isolation(struct tn__replica *replica)
         if (each->presence != TN__GROUP_HERE) {
             continue;
         }
-        if (tn__replica_leaves_lead(each)) {
+        if (tn__replica_leaves_lead(each) || tn__replica_leaves_lead_for_space(each, false)) {
             tn__replica_look(replica, each, 0);
         }
         if (tn__log_stand_aside(each->log, must_stand_aside(each))) {
@@ -302,8 +283,7 @@ void tn__replica_follow_isolation(struct tn__replica *replica)
     }
     struct tn__replica_group *group = tn__replica_here(replica, replica->members.group);
     if (group != NULL && takes_part_in_way(group) &&
-        tn__replica_level(replica) >= TN_FEATURE_GIVING_WAY &&
-        tn__way_test_links(&group->way, replica->now, lease_time_of(group))) {
+        tn__way_test_links(&group->way, replica->now, tn__replica_way_lease(group))) {
         tn__replica_follow(replica, group);
     }
 }
@@ -334,7 +314,8 @@ static tn_member_set find_way_voters(const struct tn__replica_group *group,
     tn_member_set voters = status->voters;
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
         const struct tn__way_report *report = &group->way.reports[i];
-        bool is_fresh = report->at != 0 && group->replica->now - report->at < lease_time_of(group);
+        bool is_fresh =
+            report->at != 0 && group->replica->now - report->at < tn__replica_way_lease(group);
         if (is_fresh && report->committed > committed) {
             committed = report->committed;
             voters = report->voters;
@@ -368,9 +349,10 @@ void tn__replica_check_way(struct tn__replica_group *group)
     struct tn_log_status status;
     tn_log_status(group->log, replica->now, &status);
     struct tn__way_view view = {.now = replica->now,
-                                .lease_ns = lease_time_of(group),
+                                .lease_ns = tn__replica_way_lease(group),
                                 .progress = tn__log_progress(group->log),
-                                .own = make_own_report(group, &status, lease_time_of(group)),
+                                .own =
+                                    make_own_report(group, &status, tn__replica_way_lease(group)),
                                 .self = tn__replica_self(replica),
                                 .window_slots = status.window_slots,
                                 .voters = find_way_voters(group, &status),
@@ -379,17 +361,10 @@ void tn__replica_check_way(struct tn__replica_group *group)
                                 .poor = tn__replica_poor_leaders(replica) & find_way_peers(group),
                                 .leads = tn__log_is_proposer(group->log),
                                 .is_cluster_log = group->id == replica->members.group};
-    bool has_queries = tn__replica_level(replica) >= TN_FEATURE_GIVING_WAY;
-    if (!has_queries) {
-        infer_reports(group, &view);
-    }
     uint32_t cause = group->way.cause;
     bool was_isolated = group->way.is_isolated;
-    if (tn__replica_level(replica) >= TN_FEATURE_DELAYS) {
-        read_clocks(group, &view);
-    }
-    bool queries = tn__way_check(&group->way, &view);
-    if (queries && has_queries) {
+    read_clocks(group, &view);
+    if (tn__way_check(&group->way, &view)) {
         send_way_report(group, find_way_peers(group), WAY_IS_QUERY, view.lease_ns);
     }
     (void)tn__log_stand_aside(group->log, must_stand_aside(group));

@@ -1,7 +1,7 @@
 /*
  * The replica's part of give_way.h: it runs the checks, exchanges reports and probes, and acts on
- * the result. For replica*.c only. From TN_FEATURE_GIVING_WAY on, members send probes
- * (peers/replica_links.h), and this report over the control connection:
+ * the result. For replica*.c only. Members send probes (peers/replica_links.h), and this report
+ * over the control connection:
  *
  *   offset  bytes  field
  *        0      8  TN_WAY_REPORT_KIND
@@ -24,6 +24,9 @@
 #include "node/replica/replica.h"
 
 #define TN_WAY_REPORT_BYTES 52U
+
+/* L of give_way.h. */
+tn_time tn__replica_way_lease(const struct tn__replica_group *group);
 
 bool tn__is_way_note(struct tn__span note);
 
@@ -52,12 +55,13 @@ tn_member_set tn__replica_bad_links(const struct tn__replica *replica);
 bool tn__replica_leaves_lead(const struct tn__replica_group *group);
 
 /* replica_leaders.c, H3: the leader of a group yields to no poor leader (peers/replica_delays.h),
- * and to no member behind a slow link. Only spread.h breaks a tie. `context` is the replica. */
+ * to no member behind a slow link, and to none whose log waits for space. Only spread.h breaks a
+ * tie. `context` is the replica. */
 bool tn__replica_may_yield(const void *context, uint32_t member, const struct tn_message *prepare,
                            bool is_tie);
 
-/* Call this before each periodic report. The groups follow tn__replica_leaves_lead(), and the
- * member tests its links if that is due. */
+/* Call this before each periodic report. The groups follow tn__replica_leaves_lead() and a wait for
+ * space (candidacy.h), and the member tests its links if that is due. */
 void tn__replica_follow_isolation(struct tn__replica *replica);
 
 #endif

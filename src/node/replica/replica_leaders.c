@@ -45,6 +45,7 @@
 #include "paxos/lease/quorum.h"
 #include "node/replica/apply/cluster_tag.h"
 #include "node/replica/candidacy.h"
+#include "node/replica/durable/replica_budget.h"
 #include "paxos/log/log_leave.h"
 #include "paxos/log/log_round_trips.h"
 #include "node/replica/peers/replica_delays.h"
@@ -144,7 +145,7 @@ bool tn__replica_may_yield(const void *context, uint32_t member, const struct tn
     if (!tn__replica_favours(group, member, is_tie)) {
         return false;
     }
-    tn_member_set poor = tn__replica_poor_leaders(replica) |
+    tn_member_set poor = tn__replica_poor_leaders(replica) | tn__replica_waiting_peers(replica) |
                          tn__replica_slow_links(replica, tn__replica_self(replica));
     bool yields = (poor >> member & 1U) == 0 &&
                   (replica->frames.options.members[member] != group->way.predecessor ||
@@ -244,8 +245,9 @@ static void look_at_lease(struct tn__replica *replica, struct tn__replica_group 
     }
     group->look_at = TN_TIME_NEVER;
     if ((view.wanted != 0) == fit && request.successor == 0) {
-        /* No event of this group ends the first, or says that a majority lacks the same slot. */
-        if (tn__replica_leaves_lead(group) || tn__log_needs_checkpoint(group->log)) {
+        /* No event of this group ends the first two, or shows that a majority lacks a slot. */
+        if (tn__replica_leaves_lead(group) || tn__replica_leaves_lead_for_space(group, false) ||
+            tn__log_needs_checkpoint(group->log)) {
             group->look_at = replica->now + one_lease(replica, group);
         }
         return;
@@ -438,10 +440,6 @@ static void propose_record(struct tn__replica_group *group)
 {
     struct tn__replica *replica = group->replica;
     const struct tn__frames_options *options = &replica->frames.options;
-    if (tn__replica_awaits_tags(replica)) {
-        group->record_at = replica->now + 10 * TN_MILLISECOND; /* that takes two disk writes */
-        return;
-    }
     const struct tn__log_envelope envelope = {
         .machine = TN_MACHINE_MASTER,
         .node = options->members[options->self],

@@ -131,7 +131,7 @@ void tn__replica_show_connected(struct tn__replica_group *group, tn_member_set m
 /* Give a new group the state of the disk, the connections and its committed entries. */
 static void begin_group(struct tn__replica *replica, struct tn__replica_group *group)
 {
-    tn__log_follow_level(group->log, &replica->levels.used);
+    tn__log_use_recalls(group->log);
     if (group->id != replica->members.group) { /* K9: the cluster log never waits */
         tn__log_follow_pressure(group->log, &replica->disk_budget.pressure);
     }
@@ -404,13 +404,6 @@ static void post_all(struct tn__replica *replica, struct tn__replica_group *grou
         tn_assert(message->entries_first + message->entries_count <= effects->entries_count);
         message->group = group->id;
         message->entries_first = 0;
-        /* The leader of the cluster log decides who votes, for all groups. Without group reports
-         * it learns of their damage by this flag. */
-        if (message->kind == TN_LOG_HEARTBEAT_ANSWER && group->id == replica->members.group &&
-            tn__replica_level(replica) < TN_FEATURE_GROUP_REPORTS &&
-            (tn__replica_is_mute(replica) || tn__replica_is_fragile(replica))) {
-            message->flags |= TN_LOG_FLAG_MUTE;
-        }
         if (message->kind == TN_LOG_PREPARE) {
             tn__replica_stamp_prepare(group, message);
         }

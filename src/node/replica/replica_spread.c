@@ -1,14 +1,12 @@
 /* See replica_spread.h. */
 #include "node/replica/replica_spread.h"
 
-#include "common/node_base/feature_level.h"
 #include "node/replica/candidacy.h"
 #include "node/replica/peers/replica_status.h"
 
 static bool is_spreading(const struct tn__replica_group *group)
 {
-    return group->spreads_leaders && group->executor != NULL &&
-           tn__replica_level(group->replica) >= TN_FEATURE_LAG_QUERIES;
+    return group->spreads_leaders && group->executor != NULL;
 }
 
 bool tn__replica_prefers(const struct tn__replica_group *group, tn_node_id id)

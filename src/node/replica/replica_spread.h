@@ -1,5 +1,5 @@
-/* The replica's part of spread.h. Its queries are those of peers/replica_status.h, so below
- * TN_FEATURE_LAG_QUERIES the option has no effect. For replica*.c only. */
+/* The replica's part of spread.h. Its queries are those of peers/replica_status.h. For
+ * replica*.c only. */
 #ifndef TN_REPLICA_REPLICA_SPREAD_H
 #define TN_REPLICA_REPLICA_SPREAD_H
 

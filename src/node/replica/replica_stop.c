@@ -1,18 +1,12 @@
 /* See replica_stop.h. */
 #include "node/replica/replica_stop.h"
 
-#include "common/node_base/feature_level.h"
 #include "common/base/numbers.h"
 #include "paxos/lease/quorum.h"
 #include "paxos/log/log_leave.h"
-#include "paxos/log/log_round_trips.h"
 #include "node/replica/peers/replica_health.h"
 #include "node/replica/peers/replica_links.h"
 #include "node/replica/replica_release.h"
-
-/* Below TN_FEATURE_RECALLS no member answers. Late forwards are refused for so long, or for two
- * round trips. */
-#define LINGER_NS (50 * TN_MILLISECOND)
 
 /* ---- The beginning --------------------------------------------------------------------------- */
 
@@ -102,11 +96,7 @@ static void announce_closing(struct tn__replica_group *group)
     tn__replica_event(replica, group, &(struct tn_log_event){.kind = TN_LOG_EVENT_TIMER});
     stop->phase = TN_STOP_ANNOUNCED;
     stop->unanswered = group->peers & tn__replica_connected_peers(replica);
-    stop->answers_end_at = TN_TIME_NEVER;
-    if (tn__replica_level(replica) < TN_FEATURE_RECALLS) {
-        stop->answers_end_at =
-            replica->now + tn__log_answer_ns(group->log, group->peers, LINGER_NS);
-    } else if (stop->unanswered != 0) {
+    if (stop->unanswered != 0) {
         send_closing(replica, TN_LOG_CLOSING, stop->unanswered, group->id, stop->begun_at);
     }
 }
@@ -139,11 +129,6 @@ static bool holds_group_lease(const struct tn__replica_group *group)
            tn__replica_view_lease(group, group->replica->now, &unused).owned != 0;
 }
 
-static tn_time if_after(tn_time now, tn_time at)
-{
-    return at > now ? at : TN_TIME_NEVER;
-}
-
 /* Returns when it is due again at the latest. */
 static tn_time poll_stop(struct tn__replica_group *group)
 {
@@ -168,8 +153,7 @@ static tn_time poll_stop(struct tn__replica_group *group)
         }
     }
     stop->unanswered &= replica->frames.connected[TN_CHANNEL_CONTROL];
-    return tn__smaller(stop->calls_end_at, tn__smaller(if_after(now, stop->answers_end_at),
-                                                       if_after(now, stop->ends_at)));
+    return tn__smaller(stop->calls_end_at, stop->ends_at > now ? stop->ends_at : TN_TIME_NEVER);
 }
 
 void tn__replica_poll_stops(struct tn__replica *replica)
@@ -195,8 +179,7 @@ static bool is_stopped_group(const struct tn__replica_group *group, tn_time now)
         (stop->phase != TN_STOP_NONE && now >= stop->ends_at)) {
         return true;
     }
-    return stop->phase == TN_STOP_ANNOUNCED &&
-           (stop->unanswered == 0 || now >= stop->answers_end_at) &&
+    return stop->phase == TN_STOP_ANNOUNCED && stop->unanswered == 0 &&
            !tn__replica_awaits_own_commits(group) &&
            (group->proposals == NULL || !tn__proposals_has_unexecuted(group->proposals));
 }

@@ -153,7 +153,5 @@ void tn__replica_group_view(const struct tn__replica *replica, uint32_t group,
     read_log(here, now, view);
     read_brief_status(here, view);
     view->level = tn__replica_level(replica);
-    view->is_level_rising = view->level < replica->levels.known &&
-                            __builtin_popcount(tn__roster_members(view->roster)) == 1;
     view->owner = owner;
 }

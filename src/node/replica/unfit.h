@@ -15,6 +15,7 @@
     X(SLOW_LINKS, "its links are too slow for the writes, which wait in a queue",                  \
       "Check the bandwidth to and from this member")                                               \
     X(HOLDS_UP_CHANGES, "its disk or links would hold up a change of the members", "")             \
+    X(WAITS_FOR_SPACE, "its log waits for a checkpoint to free disk space", "")                    \
     X(ISOLATED, "its long packets reach no majority", "")                                          \
     X(NO_VOTER, "it is no voter", "")                                                              \
     X(SETTINGS, "its settings of the group differ from those of a majority", "")                   \

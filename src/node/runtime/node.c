@@ -24,7 +24,7 @@
 #include "node/runtime/node_gate.h"
 #include "common/os/clock.h"
 #include "common/os/entropy.h"
-#include "common/node_os/fork.h"
+#include "common/os/fork.h"
 #include "common/node_os/standard_streams.h"
 #include "common/os/thread.h"
 

@@ -59,14 +59,14 @@ static bool has(tn__condition_set conditions, enum tn__condition condition)
 
 static void note_halt(const struct tn_node *node, struct tn__health_status *conditions)
 {
-    char text[TN_WHY_BYTES_MAX];
-    uint32_t id = 0;
-    const char *cause = tn__node_halt_fault(node, &id);
-    if (cause != NULL && id != TN_STORE_GROUP) {
-        snprintf(text, sizeof(text), "%s. This concerns %s", cause, tn__group_name(id).text);
-        cause = text;
+    const struct tn_group *group = tn__node_halted_group(node);
+    if (group != NULL) {
+        char cause[TN_WHY_BYTES_MAX];
+        struct tn__text text;
+        tn__text_init(&text, cause, sizeof(cause));
+        tn__group_describe_halt(group, &text);
+        note_cause(conditions, TN_CONDITION_HALTED, cause);
     }
-    note_cause(conditions, TN_CONDITION_HALTED, cause);
 }
 
 static void note_stuck(const struct tn__replica *replica, struct tn__health_status *conditions)

@@ -714,6 +714,22 @@ static int take_store(const struct context *context)
                      "backup_dir (--backup-to)", options->backup_dir);
 }
 
+static int take_data_dir(const struct context *context)
+{
+    const struct tn_node_options *options = context->options;
+    struct tn__node_config *config = context->config;
+    config->diskless = options->diskless != 0;
+    if (config->diskless && options->data_dir != NULL) {
+        return refuse(context, "data_dir and diskless: set only one of the two");
+    }
+    if (!config->diskless && options->data_dir == NULL) {
+        return refuse(context, "data_dir is NULL: name a directory for this node. To store "
+                               "nothing, set diskless to 1. All fencing tokens are 0 then");
+    }
+    return take_file(context, config->data_dir, sizeof(config->data_dir), "data_dir (--data-dir)",
+                     options->data_dir);
+}
+
 int tn__node_config_take(struct tn__node_config *config, const struct tn_node_options *options,
                          char *why, size_t why_size)
 {
@@ -722,12 +738,14 @@ int tn__node_config_take(struct tn__node_config *config, const struct tn_node_op
         .config = config, .options = options, .why = why, .why_size = why_size};
     memset(config, 0, sizeof(*config));
     config->drift_ppm = (uint32_t)given_or(options->drift_ppm, DRIFT_PPM_DEFAULT);
-    config->diskless = options->data_dir == NULL;
     config->on_notice = options->on_notice;
     config->on_log = options->on_log;
     config->on_members = options->on_members;
     config->data = options->data;
-    int error = take_log(&context);
+    int error = take_data_dir(&context);
+    if (error == 0) {
+        error = take_log(&context);
+    }
     if (error == 0) {
         error = take_names(&context);
     }
@@ -769,10 +787,6 @@ int tn__node_config_take(struct tn__node_config *config, const struct tn_node_op
     if (error == 0) {
         error = take_peer_address(&context);
         fill_roster(config);
-    }
-    if (error == 0) {
-        error = take_file(&context, config->data_dir, sizeof(config->data_dir),
-                          "data_dir (--data-dir)", options->data_dir);
     }
     if (error == 0) {
         error = take_store(&context);

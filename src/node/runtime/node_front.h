@@ -76,6 +76,9 @@ struct tn__node_front {
     uint32_t (*reserved)(void *context, char addresses[TN_MEMBERS_MAX][TN_ADDRESS_BYTES_MAX + 1]);
     /* Is authentication on in the key-value store? */
     enum tn__rbac (*rbac)(void *context);
+    /* The same, but OFF only if that holds for the cluster, and not only for a copy that is behind.
+     * UNKNOWN while the store finds that out: ask again. */
+    enum tn__rbac (*latest_rbac)(void *context);
     /* The revision of the key-value store; 0: it is not open. */
     uint64_t (*revision)(void *context);
     /* The health conditions of the key-value store. It takes no lock, so a query may call it. */

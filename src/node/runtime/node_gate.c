@@ -96,6 +96,40 @@ int tn__node_gate_on_certificate(void *owner, const struct tn__tls *tls,
     return TN_ERROR_WRONG_MEMBER;
 }
 
+static enum tn__rbac find_latest_rbac(const struct tn_node *node)
+{
+    if (node->config.store) {
+        return serves_clients(node) ? node->front.latest_rbac(node->front.context)
+                                    : TN_RBAC_UNKNOWN;
+    }
+    bool others_have_store = node->has_warned_of_store || tn__node_witnesses_store(node);
+    return others_have_store ? TN_RBAC_UNKNOWN : TN_RBAC_OFF;
+}
+
+struct tn__gate_rule tn__node_gate_rule(const struct tn_node *node, const char *name,
+                                        const char *stated, bool is_local)
+{
+    const struct tn__node_config *config = &node->config;
+    struct tn__gate_newcomer newcomer = {.is_local = is_local,
+                                         .is_after_recovery = config->roster.founded > 1,
+                                         .rbac = find_latest_rbac(node)};
+    if (serves_clients(node) && node->front.is_reserved(node->front.context, stated)) {
+        newcomer.reserved = stated;
+    }
+    for (uint32_t i = 0; i < config->listed_count; i++) {
+        if (strcmp(config->listed[i].name, name) == 0 &&
+            config->listed[i].address_text[0] != '\0') {
+            newcomer.listed = config->listed[i].addresses;
+        }
+    }
+    int32_t place = tn__roster_find_name(&config->roster, name);
+    if (place >= 0 && (config->roster.leaving >> place & 1U) == 0 &&
+        config->members[place].address_text[0] != '\0') {
+        newcomer.in_roster = config->members[place].addresses;
+    }
+    return tn__gate_rule_for(&newcomer);
+}
+
 void tn__node_gate_remark(const struct tn_node *node)
 {
     if (node->config.listen_peer[0] != '\0' && node->config.cluster_key_file[0] == '\0' &&

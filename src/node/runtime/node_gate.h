@@ -15,6 +15,11 @@ bool tn__node_gate_passes(const struct tn_node *node, const struct tn__tls *tls,
 int tn__node_gate_on_certificate(void *owner, const struct tn__tls *tls,
                                  const struct tn__hello *theirs, struct tn__text *why);
 
+/* The rule for the newcomer `name`, which has neither key nor certificate, and has `stated` its
+ * address. The address in the rule always comes from an operator. */
+struct tn__gate_rule tn__node_gate_rule(const struct tn_node *node, const char *name,
+                                        const char *stated, bool is_local);
+
 /* Warn if a client's certificate with a member's name or host would pass as a member's. */
 void tn__node_gate_remark(const struct tn_node *node);
 

@@ -7,11 +7,11 @@
 #include "common/base/assert.h"
 #include "common/node_base/crc32c.h"
 #include "common/base/random.h"
+#include "node/runtime/node_gate.h"
 #include "node/runtime/node_internal.h"
 #include "node/runtime/node_obstacles.h"
 #include "common/os/clock.h"
 #include "node/replica/members/obstacle_text.h"
-#include "node/replica/peers/level_wait.h"
 
 /* The warning of another cluster outlasts the pause between two of its connections. */
 #define OTHER_CLUSTER_NS (30 * TN_SECOND)
@@ -119,57 +119,12 @@ static enum tn__refusal_cause cause_of_refusal(const struct tn_node *node, int e
                                                 : TN_REFUSAL_NO_CAUSE;
 }
 
-/* G1: does a voter have a list of members without the newcomer? */
-static bool is_unlisted(const struct tn_node *node, const char *name,
-                        struct tn__hello_answer *answer)
+static bool answers_at(struct tn_node *node, const struct tn__hello_arrival *arrival,
+                       const char *address, struct tn__hello_answer *answer)
 {
-    const struct tn__members_view view = tn__replica_view(node->replica);
-    tn_member_set unlisted = tn__greeting_unlisted(&node->greeting, name, view.connected);
-    if (unlisted == 0 || tn__replica_level(node->replica) >= TN_FEATURE_OLD_LISTS) {
-        return false;
-    }
-    const char *voter = node->config.members[__builtin_ctz(unlisted)].name;
-    answer->error = TN_ERROR_WRONG_CONFIGURATION;
-    struct tn__text why;
-    tn__text_init(&why, answer->why, sizeof(answer->why));
-    tn__text_add(&why,
-                 "member %s runs with a list (--peers) that does not name %s, or is not connected. "
-                 "Restart %s with --initial-cluster-state existing, the whole list or no list. If "
-                 "that member is lost: tenure members remove %s",
-                 voter, name, voter, voter);
-    return true;
-}
-
-/* Where an operator has announced the newcomer: the reserved place with the address that it states,
- * else the address of its name in the list, else that of the member whose name it has. NULL: it was
- * not announced. So no address of a stranger's choice is ever dialled. */
-static const char *expected_address(const struct tn_node *node, const char *name,
-                                    const char *stated)
-{
-    const struct tn__node_config *config = &node->config;
-    if (node->front.context != NULL && node->front.is_reserved(node->front.context, stated)) {
-        return stated;
-    }
-    for (uint32_t i = 0; i < config->listed_count; i++) {
-        if (strcmp(config->listed[i].name, name) == 0 &&
-            config->listed[i].address_text[0] != '\0') {
-            return config->listed[i].addresses;
-        }
-    }
-    int32_t place = tn__roster_find_name(&config->roster, name);
-    bool is_known = place >= 0 && (config->roster.leaving >> place & 1U) == 0 &&
-                    config->members[place].address_text[0] != '\0';
-    return is_known ? config->members[place].addresses : NULL;
-}
-
-static bool answers_at_its_address(struct tn_node *node, const struct tn__hello_arrival *arrival,
-                                   const char *stated, struct tn__hello_answer *answer)
-{
-    const struct tn__hello *theirs = arrival->hello;
-    const char *address = expected_address(node, theirs->name, stated);
     const struct tn__hello_found *found =
         address != NULL ? tn__peers_call_back(node->peers, address, arrival) : NULL;
-    return tn__greeting_answer_found(theirs, address, found, answer);
+    return tn__greeting_answer_found(arrival->hello, address, found, answer);
 }
 
 static void note_other_cluster(struct tn_node *node, const struct tn__hello_answer *answer)
@@ -212,18 +167,21 @@ static void admit(struct tn_node *node, const struct tn__hello_arrival *arrival,
         }
         return;
     }
-    if (is_unlisted(node, theirs->name, answer)) {
+    const char *stated = theirs->members.addresses[place];
+    struct tn__gate_rule rule = {.is_exempt = true};
+    if (tn__greeting_needs_address(&node->greeting, arrival)) {
+        rule = tn__node_gate_rule(node, theirs->name, stated, arrival->is_only_local);
+    }
+    bool passes = rule.is_exempt || answers_at(node, arrival, rule.address, answer);
+    if (!passes && !rule.may_relax) {
         return;
     }
-    if (tn__greeting_needs_address(&node->greeting, arrival) &&
-        !answers_at_its_address(node, arrival, theirs->members.addresses[place], answer)) {
-        return;
-    }
-    bool has_urls = tn__replica_level(node->replica) >= TN_FEATURE_MEMBER_ORDERS;
+    bool is_called_back = !passes && answer->error == TN_ERROR_BUSY;
     const struct tn__newcomer newcomer = {
+        .must_wait = !passes,
         .name = theirs->name,
-        .client_url = has_urls ? theirs->members.client_urls[place] : NULL,
-        .address = theirs->members.addresses[place],
+        .client_url = theirs->members.client_urls[place],
+        .address = stated,
         .disk_id = theirs->disk_id,
         .list = theirs->listed,
         .is_witness = tn__roster_is_witness(&theirs->members, (uint32_t)place),
@@ -239,13 +197,12 @@ static void admit(struct tn_node *node, const struct tn__hello_arrival *arrival,
     if (answer->error == TN_ERROR_NO_QUORUM && node->config.is_witness) {
         tn__text_add(&why, "it is a witness, which has no data, and ");
     }
-    if (answer->error == TN_ERROR_VERSION) {
-        tn__level_wait_explain(&node->replica->levels, &node->config.roster, node->config.self,
-                               answer->why, sizeof(answer->why));
-    } else if (obstacle.kind == TN_OBSTACLE_NO_QUORUM && answer->cause == TN_REFUSAL_NO_CAUSE) {
+    if (obstacle.kind == TN_OBSTACLE_NO_QUORUM && answer->cause == TN_REFUSAL_NO_CAUSE) {
         answer->cause = explain_lost_quorum(node, obstacle, &why);
     } else if (tn__obstacle_needs_operator(obstacle.kind)) {
         tn__obstacle_add(&why, obstacle, &node->config.roster);
+    } else if (!passes && !is_called_back && answer->error == TN_ERROR_BUSY) {
+        tn__gate_explain_wait(&why, node->config.name, theirs->name, stated);
     } else if (!answer->is_admitted) {
         tn__text_add(&why, "%s", admission_refused(answer->error));
     }

@@ -73,7 +73,7 @@ void tn__node_health_report(struct tn_node *node)
     bool wal_lacks_space = atomic_load(&node->health.wal_error) == TN_ERROR_DISK_FULL;
     uint32_t conditions = (wal_lacks_space ? TN_TROUBLE_DISK_FULL : 0) |
                           (node->failure.reason != NULL ? TN_TROUBLE_DAMAGED : 0) |
-                          (tn__node_halt_fault(node, NULL) != NULL ? TN_TROUBLE_HALTED : 0) |
+                          (tn__node_halted_group(node) != NULL ? TN_TROUBLE_HALTED : 0) |
                           (tn__node_disk_fault(node) != NULL ? TN_TROUBLE_DISK_FAULT : 0) |
                           (atomic_load(&node->health.backup_fails) ? TN_TROUBLE_BACKUP : 0) |
                           (atomic_load(&node->health.openings) != 0 ? TN_TROUBLE_REPLAYING : 0) |

@@ -148,9 +148,8 @@ struct tn__node_file_writer {
     uv_async_t wake;
 };
 
-/* The start has opened `node_file`: take what it holds into the configuration.
- * `is_new_on_purpose`: the operator has asked for a new cluster. */
-void tn__node_file_writer_begin(struct tn_node *node, bool is_new_on_purpose);
+/* The start has opened `node_file`: take what it holds into the configuration. */
+void tn__node_file_writer_begin(struct tn_node *node);
 int tn__node_file_writer_start(struct tn_node *node);
 /* Remember that the log has this segment [not loop; waits for the disk]. Errors: as
  * tn__node_file_write_log(). */

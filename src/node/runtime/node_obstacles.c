@@ -127,10 +127,6 @@ static const char *refusal_of(const struct tn__members_order *order, int error)
         return "witnesses would be a majority: add a full member first";
     case TN_ERROR_NO_QUORUM:
         return "this member can't reach a majority of the voters: see tenure status";
-    case TN_ERROR_VERSION:
-        return order->kind == TN_ORDER_CANCEL
-                   ? "cancelling a removal needs feature level 4: upgrade all members"
-                   : "adding a member before it starts needs feature level 3: upgrade all members";
     case TN_ERROR_WRONG_CONFIGURATION:
         return "the members of this cluster are fixed, as it has members without data directories";
     default:

@@ -11,6 +11,7 @@
 #include "common/base/assert.h"
 #include "node/runtime/cluster_name.h"
 #include "node/runtime/node_lobby.h"
+#include "common/os/clock.h"
 #include "common/os/entropy.h"
 #include "common/node_os/file_posix.h"
 #include "common/node_os/memory.h"
@@ -119,6 +120,22 @@ static int apply_with_stored_address(const struct host *host, struct tn_node_opt
     return error;
 }
 
+/* `bootstrap` may stay in the options of a member that has data. If such a member has lost its
+ * directory, it must not found a second cluster beside the one that `join` names. */
+static int check_bootstrap(const struct host *host, struct tn__text *why)
+{
+    const struct tn__node_config *config = &host->node->config;
+    if (!config->bootstrap || config->join_count == 0 || host->start.directory.has_node_file) {
+        return TN_OK;
+    }
+    tn__text_add(why,
+                 "data directory %.200s is empty, so --bootstrap would found a new cluster in "
+                 "place of the one that --join names. Leave out --bootstrap. If there is no "
+                 "cluster yet, also run tenure init at one member",
+                 config->data_dir);
+    return TN_ERROR_INVALID;
+}
+
 static int configure(struct host *host, struct tn__text *why)
 {
     const struct tn__start *start = &host->start;
@@ -151,6 +168,7 @@ static int configure(struct host *host, struct tn__text *why)
     }
     char guess[TN_ADDRESS_BYTES_MAX + 1] = "";
     int error = apply_with_stored_address(host, &options, guess, why);
+    error = error == TN_OK ? check_bootstrap(host, why) : error;
     if (error == TN_OK) {
         /* Restart the join timeout. The node may have just learned the cluster's name from its
          * peers, and then asks to join again with that name. */
@@ -169,7 +187,7 @@ static int take_over(struct host *host, struct tn__text *why)
     drop_members(&options);
     int error = apply_options(host, &options, why);
     if (error == TN_OK) {
-        error = host->opening->take_over(host->opening, host->node, &options, why);
+        error = host->opening->take_over(host->opening, host->node, host->options, why);
     }
     if (error == TN_OK) {
         tn__start_taken_over(&host->start);
@@ -364,6 +382,7 @@ static int start_with_directory(struct host *host, struct tn__text *why)
         .recalls_name = host->opening->recalls_name,
         .learns_name = host->opening->learns_name,
         .learned_name = host->opening->cluster,
+        .date_ns = tn__clock_date(),
         .context = host,
         .log = log_text,
         .digest = tn__node_config_digest,
@@ -372,6 +391,10 @@ static int start_with_directory(struct host *host, struct tn__text *why)
     if (error != TN_OK) {
         tn__text_add(why, "the operating system gives no randomness");
     }
+    /* INSPECT logs before CONFIGURE has applied the options. */
+    host->node->config.on_log = host->options->on_log;
+    host->node->config.data = host->options->data;
+    tn__file_posix_restrict_empty(options.path);
     tn__start_init(&host->start, &options);
     while (error == TN_OK && host->start.state != TN_START_DONE) {
         error = carry_out(host, why);
@@ -380,8 +403,7 @@ static int start_with_directory(struct host *host, struct tn__text *why)
         snprintf(host->node->data_path, sizeof(host->node->data_path), "%s", options.path);
     }
     if (error == TN_OK) {
-        tn__node_file_writer_begin(host->node, host->node->config.bootstrap &&
-                                                   !host->opening->implies_bootstrap);
+        tn__node_file_writer_begin(host->node);
     }
     return error;
 }
@@ -411,9 +433,9 @@ int tn__node_start(struct tn_node *node, const struct tn_node_options *options,
     host->opening = opening;
     node->program = opening->program != NULL ? opening->program : "libtenure";
     tn__text_init(&text, reason, sizeof(reason));
-    atomic_store(&node->level, TN_FEATURE_LEVEL_FIRST);
-    int error =
-        options->data_dir != NULL ? start_with_directory(host, &text) : start_diskless(host, &text);
+    atomic_store(&node->level, TN_FEATURE_LEVEL_FLOOR);
+    bool has_directory = options->data_dir != NULL && options->diskless == 0;
+    int error = has_directory ? start_with_directory(host, &text) : start_diskless(host, &text);
     tn__node_why(why, why_size, reason);
     free(host);
     return error;

@@ -36,8 +36,8 @@ struct tn__node_opening {
      * directory. */
     bool implies_bootstrap;
     /* Convert a data directory of etcd to tenure's format (state TN_START_TAKE_OVER). Before this
-     * call, `node` has been configured without a member list. The call may block indefinitely. If
-     * this pointer is NULL, a directory of etcd is refused. */
+     * call, `node` has been configured without the member list of `options`. The call may block
+     * indefinitely. If this pointer is NULL, a directory of etcd is refused. */
     int (*take_over)(struct tn__node_opening *opening, struct tn_node *node,
                      const struct tn_node_options *options, struct tn__text *why);
     void (*on_wait)(const char *waits_for); /* called while a migration from etcd waits for peers */

@@ -166,7 +166,7 @@ static void log_incident(const struct tn_node *node, const struct tn_notice *not
             "member is faulty: stop it",
         [TN_REASON_COUNTER_EXHAUSTED] =
             "no ballot counters are left, so it can acquire no lock. Stop all members, and start "
-            "them with new data directories; fencing tokens begin anew then",
+            "them with new data directories; fencing tokens are smaller then",
         [TN_REASON_DURATIONS] = "its lease durations or its drift bound differ from those of this "
                                 "member. Start all members with the same ones",
         [TN_REASON_CONFIGURATION] = "it has another version of the member list",
@@ -267,6 +267,7 @@ int tn__node_replica_open(struct tn_node *node)
         .lease = node->lease,
         .groups_max = TN_GROUPS_MAX,
         .witness_bytes_max = config->witness_log_bytes,
+        .date_ns = tn__clock_date(),
     };
     tn__node_witness_init(node);
     tn__node_times_at_start(node, options.lease_ns);

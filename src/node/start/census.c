@@ -144,9 +144,6 @@ bool tn__census_go_on(struct tn__census *census)
         return false;
     }
     census->round++;
-    if (census->level < TN_FEATURE_MEMBER_ORDERS && census->round > 2) {
-        memset(census->roster.client_urls, 0, sizeof(census->roster.client_urls));
-    }
     census->empty = 1U << census->self;
     return true;
 }

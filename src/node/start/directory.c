@@ -5,6 +5,7 @@
 
 #include "common/base/text.h"
 #include "node/start/guessed_address.h"
+#include "node/start/stale_files.h"
 
 /* The search for a data directory inside the given directory examines at most this many directory
  * entries. That is enough, because a directory that is meant for tenure's data has few unrelated
@@ -18,9 +19,7 @@ struct inspection {
     uint32_t tries; /* entries tried so far in the search for a nested data directory */
 };
 
-/* Open the directory `path`, or its subdirectory `folder` if that is not NULL. Errors: those of
- * open_directory(). */
-static int open_folder(const struct tn__files *files, const char *path, const char *folder,
+int tn__directory_open(const struct tn__files *files, const char *path, const char *folder,
                        tn__file *opened)
 {
     char joined[TN_PATH_BYTES];
@@ -34,7 +33,7 @@ static int open_folder(const struct tn__files *files, const char *path, const ch
 bool tn__directory_exists(const struct tn__files *files, const char *path, const char *folder)
 {
     tn__file opened;
-    if (open_folder(files, path, folder, &opened) != TN_OK) {
+    if (tn__directory_open(files, path, folder, &opened) != TN_OK) {
         return false;
     }
     files->operations->close(files->context, opened);
@@ -53,6 +52,7 @@ static bool note_name(void *visitor, const char *name)
     directory->has_node_file |= is_node_file(name);
     directory->has_data |= tn__node_file_is_data(name);
     directory->has_fence |= strcmp(name, TN_NODE_FILE_FENCE) == 0;
+    directory->is_switched |= strcmp(name, TN_STALE_FILES_MARK) == 0;
     directory->has_prepared |= strcmp(name, TN_NODE_FILE_PREPARED) == 0;
     directory->is_duplicate |= strcmp(name, TN_DIRECTORY_DUPLICATE_FILE) == 0;
     directory->has_guess |= strcmp(name, TN_GUESS_FILE) == 0;
@@ -75,7 +75,7 @@ static bool find_nested(void *visitor, const char *name)
     bool has_data = false;
     tn__file folder;
     if (strcmp(name, TN_NODE_FILE_PREPARED) != 0 &&
-        open_folder(files, inspection->path, name, &folder) == TN_OK) {
+        tn__directory_open(files, inspection->path, name, &folder) == TN_OK) {
         (void)files->operations->list(files->context, folder, find_data_name, &has_data);
         files->operations->close(files->context, folder);
     }
@@ -112,7 +112,7 @@ int tn__directory_inspect(struct tn__directory *directory, const struct tn__file
     struct inspection inspection = {.directory = directory, .files = files, .path = path};
     tn__file opened;
     memset(directory, 0, sizeof(*directory));
-    int error = open_folder(files, path, NULL, &opened);
+    int error = tn__directory_open(files, path, NULL, &opened);
     if (error != TN_OK) {
         return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
     }
@@ -179,7 +179,7 @@ static bool is_restored_for(const struct tn__files *files, const char *path, con
 {
     struct tn__node_record record;
     tn__file opened;
-    if (open_folder(files, path, NULL, &opened) != TN_OK) {
+    if (tn__directory_open(files, path, NULL, &opened) != TN_OK) {
         return false;
     }
     bool is_read = tn__node_file_peek(files, opened, &record);
@@ -231,7 +231,7 @@ bool tn__directory_find_restored(const struct tn__files *files, const char *path
     if (is_restored_for(files, found, name)) {
         return true;
     }
-    if (open_folder(files, path, NULL, &opened) == TN_OK) {
+    if (tn__directory_open(files, path, NULL, &opened) == TN_OK) {
         (void)files->operations->list(files->context, opened, try_below, &search);
         files->operations->close(files->context, opened);
     }
@@ -240,10 +240,19 @@ bool tn__directory_find_restored(const struct tn__files *files, const char *path
 
 /* ---- The directory of etcd ------------------------------------------------------------------- */
 
+bool tn__directory_is_new(const struct tn__directory *directory)
+{
+    if (directory->is_readable && tn__node_record_is_founded(&directory->record)) {
+        return true;
+    }
+    return !directory->has_node_file && !directory->has_data && !directory->has_etcd &&
+           !directory->has_fence && !directory->has_prepared;
+}
+
 enum tn__directory_choice tn__directory_compare(const struct tn__directory *chosen,
                                                 const struct tn__directory *of_etcd)
 {
-    if (!of_etcd->has_etcd && !of_etcd->has_node_file) {
+    if (!of_etcd->has_etcd && !of_etcd->has_fence && !of_etcd->has_node_file) {
         return TN_CHOICE_CLEAR;
     }
     if (chosen->has_node_file || chosen->has_fence) {

@@ -22,6 +22,7 @@ struct tn__directory {
     bool has_etcd; /* the directory has etcd's database, in member/snap */
     /* The directory has the file that keeps etcd from starting after a migration (fence.h). */
     bool has_fence;
+    bool is_switched; /* it has TN_STALE_FILES_MARK (stale_files.h) */
     /* The directory has files that a restore or a migration from etcd has not moved into place
      * yet. */
     bool has_prepared;
@@ -45,6 +46,9 @@ struct tn__directory {
 int tn__directory_inspect(struct tn__directory *directory, const struct tn__files *files,
                           const char *path);
 
+/* Whether the directory is empty, or is from `tenure init` and has not served yet. */
+bool tn__directory_is_new(const struct tn__directory *directory);
+
 /* Whether the directory was restored without --name, and has not run since. Its member is then
  * named "default", until the first start gives it the real name. */
 bool tn__directory_is_unnamed(const struct tn__node_record *record);
@@ -59,6 +63,11 @@ bool tn__directory_find_restored(const struct tn__files *files, const char *path
  * TN_ERROR_NOT_FOUND, with the reason and what to do in `why`. */
 int tn__directory_require_data(const struct tn__files *files, const char *path, char *why,
                                size_t why_size);
+
+/* Open the directory `path`, or its subdirectory `folder` if that is not NULL. Errors: those of
+ * open_directory(). */
+int tn__directory_open(const struct tn__files *files, const char *path, const char *folder,
+                       tn__file *opened);
 
 /* Whether the directory `path`/`folder` exists, or `path` itself if `folder` is NULL. */
 bool tn__directory_exists(const struct tn__files *files, const char *path, const char *folder);

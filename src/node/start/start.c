@@ -5,6 +5,7 @@
 
 #include "common/base/assert.h"
 #include "node/convert/convert.h"
+#include "node/start/stale_files.h"
 #include "paxos/disk/name_file.h"
 
 void tn__start_init(struct tn__start *start, const struct tn__start_options *options)
@@ -58,11 +59,12 @@ static int follow_fence(struct tn__start *start, bool is_restored, struct tn__te
         close_start_file(start, directory);
     }
     if (error != TN_OK) {
-        (void)refuse_takeover(start,
-                              "its file \"proxy\" can't be read, or is not from tenured. If no "
-                              "member has served with tenured yet, delete all in the directory "
-                              "but \"member\"",
-                              why);
+        (void)refuse_takeover(
+            start,
+            "its file \"proxy\" can't be read, or is not from tenured. If a "
+            "member has served with tenured, move this directory aside, and "
+            "replace this member. If none has, stop all members. At each, " TN_STALE_FILES_UNDO,
+            why);
         return error;
     }
     bool is_listed = start->fence.count == 0;
@@ -75,8 +77,9 @@ static int follow_fence(struct tn__start *start, bool is_restored, struct tn__te
     } else if (start->fence.count == 0 && !is_restored) {
         error = refuse_takeover(
             start,
-            "the files that tenured has made of etcd's are missing. To begin "
-            "again with etcd's old data, move all but \"member\" out of the directory",
+            "the files that tenured has made of etcd's are missing. Restore a backup into another "
+            "directory. Or, to begin again with etcd's old data, which lacks all writes since the "
+            "switch, " TN_STALE_FILES_UNDO,
             why);
     }
     start->follows_fence = true;
@@ -125,9 +128,10 @@ static int recall_options(struct tn__start *start, struct tn__text *why)
 
 static bool has_etcd_log(const struct tn__start_options *options)
 {
-    return options->wal_dir != NULL
-               ? tn__directory_exists(&options->files, options->wal_dir, NULL)
-               : tn__directory_exists(&options->files, options->path, "member/wal");
+    /* etcd's restore writes member/wal unless it is given --wal-dir, too. */
+    return tn__directory_exists(&options->files, options->path, "member/wal") ||
+           (options->wal_dir != NULL &&
+            tn__directory_exists(&options->files, options->wal_dir, NULL));
 }
 
 static bool is_of_witness(const struct tn__node_record *record)
@@ -156,6 +160,11 @@ static int check_contents(const struct tn__start *start, struct tn__text *why)
 {
     const struct tn__directory *found = &start->directory;
     const char *path = start->options.path;
+    int error =
+        found->is_switched ? tn__stale_files_check(&start->options.files, path, why) : TN_OK;
+    if (error != TN_OK) {
+        return error;
+    }
     if (found->has_etcd && !found->has_fence && found->has_node_file &&
         has_etcd_log(&start->options)) {
         return refuse_takeover(start,
@@ -183,7 +192,21 @@ static int check_contents(const struct tn__start *start, struct tn__text *why)
     if (found->is_readable) {
         return check_role(start, is_of_witness(&found->record), why);
     }
-    return found->has_etcd ? check_role(start, false, why) : TN_OK;
+    return found->has_etcd || found->has_fence ? check_role(start, false, why) : TN_OK;
+}
+
+/* The member starts even if this fails. Its next start then tries again. */
+static void rename_etcd_files(const struct tn__start *start)
+{
+    const struct tn__start_options *options = &start->options;
+    char line[1024];
+    struct tn__text text;
+    tn__text_init(&text, line, sizeof(line));
+    bool warns =
+        tn__stale_files_rename(&options->files, options->path, start->has_taken_over, &text);
+    if (text.length > 0) {
+        options->log(options->context, warns ? TN_LEVEL_WARNING : TN_LEVEL_INFO, line);
+    }
 }
 
 int tn__start_inspect(struct tn__start *start, struct tn__text *why)
@@ -208,6 +231,11 @@ int tn__start_inspect(struct tn__start *start, struct tn__text *why)
     }
     start->state = TN_START_CONFIGURE;
     error = found->has_fence && !has_served ? follow_fence(start, is_restored, why) : TN_OK;
+    bool is_taken_over =
+        found->has_fence && (start->has_taken_over || has_served || !found->has_prepared);
+    if (error == TN_OK && is_taken_over && !found->is_switched) {
+        rename_etcd_files(start);
+    }
     return error == TN_OK && found->is_readable ? recall_options(start, why) : error;
 }
 
@@ -443,9 +471,12 @@ static struct tn__node_file_options make_file_options(const struct tn__start *st
     const struct tn__hello *hello = &settings->hello;
     bool is_admitted = start->admitted.count > 0;
     const struct tn__roster *members = is_admitted ? &start->admitted : &hello->members;
-    /* If a new cluster has more than one member, it starts at the lowest feature level (cluster
-     * version), because no member knows yet which levels the others support. */
-    uint32_t own_level = members->count == 1 ? TN_FEATURE_LEVEL : TN_FEATURE_LEVEL_FIRST;
+    /* If a new cluster has more than one member, it starts at the floor, because no member knows
+     * yet which feature levels the others support. */
+    uint32_t own_level = TN_FEATURE_LEVEL_FLOOR;
+    if (members->count == 1) {
+        own_level = TN_FEATURE_LEVEL;
+    }
     struct tn__node_file_options options = {
         .files = start->options.files,
         .path = start->options.path,
@@ -459,6 +490,7 @@ static struct tn__node_file_options make_file_options(const struct tn__start *st
                                  : settings->founds && !start->options.is_witness,
         .asks_first = settings->targets_count > 0 && start->question != TN_QUESTION_SETTLED,
         .random = start->options.entropy.restart_word,
+        .date_ns = start->options.date_ns,
     };
     options.configuration = members->voters >> tn__roster_find(members, options.node) & 1U;
     for (uint32_t i = 0; i < options.tables_count; i++) {
@@ -485,6 +517,18 @@ static void log_opening(const struct tn__start *start, bool is_converted)
     if (text.length > 0) {
         start->options.log(start->options.context, TN_LEVEL_INFO, line);
     }
+}
+
+static void log_raise(const struct tn__start *start)
+{
+    char line[2 * TN_WHY_BYTES_MAX];
+    struct tn__text text;
+    tn__text_init(&text, line, sizeof(line));
+    tn__text_add(&text,
+                 "data directory %.200s is raised to feature level %u: "
+                 "tenure " TN_RELEASE_BELOW_FLOOR " and older no longer open it",
+                 start->options.path, TN_FEATURE_LEVEL_FLOOR);
+    start->options.log(start->options.context, TN_LEVEL_INFO, line);
 }
 
 /* inv.B2: an operator who restores a backup easily mistakes a volume for the data directory on it,
@@ -533,6 +577,9 @@ int tn__start_open(struct tn__start *start, struct tn__node_file *node_file, str
     if (error == TN_ERROR_NOT_EMPTY && rename_member(start, node_file)) {
         error =
             tn__convert_open(node_file, &options, memory, &is_converted, reason, sizeof(reason));
+    }
+    if (error == TN_OK && node_file->is_raised) {
+        log_raise(start);
     }
     if (error == TN_OK) { /* the inspection can't read a node file of a former format */
         error = check_role(start, is_of_witness(&node_file->record), why);

@@ -12,7 +12,8 @@
  *    v   |          |         v  |
  *   TAKE_OVER       '-------- ASK --> OFFER --> OPEN
  *
- *   INSPECT    read the directory (directory.h), and refuse one that must not be used
+ *   INSPECT    read the directory (directory.h), and refuse one that must not be used. After a
+ *              takeover, rename etcd's files (stale_files.h)
  *   TAKE_OVER  convert etcd's files, as if they were restored from a backup (takeover.h)
  *   CONFIGURE  the caller computes its settings, using the member list of a migration from etcd
  *              and the cluster's name
@@ -97,6 +98,7 @@ struct tn__start_options {
      * "". */
     const char *learned_name;
     struct tn__start_entropy entropy;
+    uint64_t date_ns; /* the wall clock, in nanoseconds since 1970 (F5) */
     void *context;
     void (*log)(void *context, enum tn_level level, const char *text);
     /* Compute the hash of a cluster's name. Returns false if that fails. */

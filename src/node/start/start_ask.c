@@ -29,7 +29,6 @@
 
 #include "common/base/assert.h"
 #include "node/start/start.h"
-#include "paxos/wire/refusal_words.h"
 
 static bool has_list(const struct tn__start *start)
 {
@@ -66,7 +65,7 @@ static void list_targets(struct tn__start *start)
     }
     roster->ids[self] = TN_HELLO_NEWCOMER;
     memcpy(roster->names[self], start->hello.name, sizeof(start->hello.name));
-    /* A member of an earlier release can read only one address. */
+    /* One address admits the node. It adds the others to the roster as a member. */
     memcpy(roster->addresses[self], settings->addresses, strcspn(settings->addresses, ","));
     tn__roster_set_url(roster, self, start->hello.client_address);
 }
@@ -85,9 +84,8 @@ void tn__start_begin_asking(struct tn__start *start, const uint8_t disk_id[TN_DI
     tn__roster_set_url(&start->census.roster, self, own->client_address);
     start->question = TN_QUESTION_ADMISSION;
     start->state = TN_START_ASK;
-    if (start->options.is_witness) { /* an earlier release would admit it as a full member */
+    if (start->options.is_witness) {
         start->census.roster.witnesses = 1U << self;
-        hello->version_min = tn__protocol_of_level(TN_FEATURE_HOLDINGS);
     }
     if (start->directory.is_readable) {
         hello->restored = record->restored;
@@ -98,10 +96,9 @@ void tn__start_begin_asking(struct tn__start *start, const uint8_t disk_id[TN_DI
         }
         tn__census_restore(&start->census, &hello->restored);
         start->question = has_list(start) ? TN_QUESTION_ADMISSION : TN_QUESTION_OTHER_CLUSTER;
-        /* The old release afc5a8d9 can't read `hello->restored`. Require a newer protocol version,
-         * so that a peer of that release refuses this handshake. */
-        hello->version_min =
-            has_list(start) ? tn__protocol_of_level(record->level) : TN_PROTOCOL_VERSION_LEVELS;
+        if (has_list(start) && record->level > TN_FEATURE_LEVEL_FLOOR) {
+            hello->version_min = tn__protocol_of_level(record->level);
+        }
     }
     tn_assert(tn__hello_valid(hello));
 }
@@ -346,9 +343,9 @@ static int hear_newcomer(struct tn__start *start, const struct tn__hello_arrival
             return TN_ERROR_WRONG_MEMBER;
         }
         if (theirs->version_max < start->hello.version_min) {
-            tn__text_add(why, "%s runs tenure %s, which is too old for %s: upgrade it",
-                         theirs->name, tn__hello_program(theirs).release,
-                         start->options.is_witness ? "a witness" : "the restored cluster");
+            tn__text_add(why,
+                         "%s runs tenure %s, which is too old for the restored cluster: upgrade it",
+                         theirs->name, theirs->release);
             return TN_ERROR_VERSION;
         }
         if (!tn__census_hear(census, (uint32_t)place, list, theirs->disk_id,
@@ -357,15 +354,6 @@ static int hear_newcomer(struct tn__start *start, const struct tn__hello_arrival
         }
         tn__census_hear_restored(census, &theirs->restored);
         tn_maybe(tn__census_go_on(census));
-    }
-    bool is_self = memcmp(theirs->disk_id, start->hello.disk_id, sizeof(theirs->disk_id)) == 0;
-    if (!is_self && !has_list(start) && tn__is_restored(&theirs->restored)) {
-        tn__text_add(why, "%s is from tenure %s, too", theirs->name, name_origin(theirs));
-        /* This node and the peer each have a directory from a restore or `tenure init`, so each
-         * would create its own cluster. A peer normally refuses the handshake then. But a peer of
-         * release 0.2.0 with a restored directory answers with a HELLO, so report the conflict
-         * here. */
-        return TN_ERROR_WRONG_CONFIGURATION;
     }
     tn__text_add(why, "%s is no member yet", theirs->name);
     return TN_ERROR_NOT_MEMBER;
@@ -412,7 +400,7 @@ void tn__start_hello(struct tn__start *start, const struct tn__hello_arrival *ar
     }
     if (answer->error == TN_ERROR_BUSY && why.length == 0) {
         answer->cause = TN_REFUSAL_STARTING;
-        tn__text_add(&why, "%s" TN_REFUSAL_WORDS_STARTING, start->hello.name);
+        tn__text_add(&why, "%s is starting, and is no member yet", start->hello.name);
     }
 }
 
@@ -452,10 +440,6 @@ static int end_census(struct tn__start *start, struct tn__text *why)
         tn__text_add(why, "the witnesses are a majority of --peers: at least half of the members "
                           "must start without --witness");
         return TN_ERROR_WRONG_CONFIGURATION;
-    }
-    if (census->roster.witnesses != 0 && census->level < TN_FEATURE_HOLDINGS) {
-        tn__text_add(why, "a member of --peers is too old for a witness: upgrade it");
-        return TN_ERROR_VERSION;
     }
     if (!start->directory.is_readable) {
         log_start(start,

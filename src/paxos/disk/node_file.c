@@ -8,6 +8,8 @@
 #include "common/node_base/crc32c.h"
 #include "common/base/numbers.h"
 #include "common/base/text.h"
+#include "common/node_base/date_floor.h"
+#include "paxos/disk/recovery_ceiling.h"
 
 static const char *const slot_names[2] = {"words.0", "words.1"};
 static const char *const fresh_names[2] = {"words.0.new", "words.1.new"};
@@ -542,7 +544,15 @@ static int begin_incarnation(struct tn__node_file *node_file,
                      options->path, (unsigned long)TN_NODE_FILE_RESTARTS_MAX);
         return TN_ERROR_INVALID;
     }
+    node_file->is_founding = record->members.version == 1 &&
+                             (node_file->bootstrapped || tn__node_record_is_founded(record));
+    if (node_file->is_founding) { /* F5 */
+        record->members.ceiling =
+            tn__date_floor_to_store(tn__date_floor(options->date_ns), (tn_node_id)record->node);
+    }
     record->restarts++;
+    node_file->is_raised = !node_file->bootstrapped && record->level < TN_FEATURE_LEVEL_FLOOR;
+    record->level = (uint32_t)tn__larger(record->level, TN_FEATURE_LEVEL_FLOOR);
     record->own_starts[record->restarts % TN_STARTS_KEPT] = options->random;
     tn__node_record_follow_tables(record, options->table_names, options->tables_count,
                                   options->lease_ns);

@@ -59,6 +59,9 @@
 /* An empty file that `tenure recover` leaves for the key-value store. */
 #define TN_NODE_FILE_RECOVERED "recovered"
 
+/* An empty file that exists while the key-value store has authentication on. */
+#define TN_NODE_FILE_AUTH "auth-enabled"
+
 #define TN_DISK_ID_BYTES 16
 
 struct tn__node_file_options {
@@ -74,10 +77,11 @@ struct tn__node_file_options {
     uint32_t tables_count;                            /* 1 to TN_TABLES_MAX */
     tn_time lease_ns[TN_TABLES_MAX]; /* Q5: for the tables whose time the directory does not have */
     uint32_t configuration;          /* of a new directory; an existing one has its own */
-    uint32_t level;                  /* likewise: its feature level [the first] */
+    uint32_t level;                  /* likewise: its feature level [the floor] */
     bool bootstrap;                  /* V4: an empty or missing directory may be made this node's */
     bool asks_first;                 /* a directory that has never served is not opened */
     uint32_t random;                 /* drawn afresh: the low half of the restart word */
+    uint64_t date_ns;                /* since 1970, for a founder's date floor (F5) */
     /* Drawn afresh: the disk id of a directory that has none yet. */
     uint8_t disk_id[TN_DISK_ID_BYTES];
 };
@@ -89,6 +93,8 @@ struct tn__node_file {
      * start. */
     struct tn__node_record record;
     bool bootstrapped; /* the directory was empty: a new identity began */
+    bool is_founding;  /* this is the first start of a founder */
+    bool is_raised;    /* this start has raised the feature level to the floor */
     bool repaired;     /* one of the files was unreadable and has been made anew */
 
     bool fresh[2];  /* this file must be made anew at the next write */

@@ -38,6 +38,13 @@ struct tn__recovery_ceiling {
     bool is_by_clock;
 };
 
+/* The clock ceiling of the last valid date. */
+#define TN_DATE_FLOOR_MAX (3ULL << 61)
+
+/* The clock ceiling at `date_ns`, in nanoseconds since 1970. 0: the date is not valid. A cluster
+ * that replaces none begins there, too (common/node_base/date_floor.h). */
+uint64_t tn__date_floor(uint64_t date_ns);
+
 struct tn__node_record;
 
 /* The stored ceiling of a data directory. A new member's own ceiling is low until it has seen a

@@ -79,6 +79,7 @@ struct tn_lease *tn__own_lease_init(void *memory, const struct tn_lease_options 
         .voter = {.version = options->configuration, .moving = options->configuration}, /* J7 */
         .change = {.newest = {.version = 1, .voters = options->voters}},
         .restart_word = options->restart_word,
+        .counter_told = options->ceiling,
         .stride = tn__stride_begin(options->ceiling, now),
         .random = options->random,
         .vanished_ns = options->vanished_restart_wait_ns,
@@ -291,7 +292,8 @@ static bool admit_sender(struct tn__lease_turn *turn)
  *
  * inv. 1: in any time t one member pulls `counter_seen` up by at most TN_COUNTER_LEAP_MAX +
  * TN_COUNTER_PACE * t. inv. 2: a counter that a majority has reached costs nothing. So members that
- * one liar has pulled up to different heights go on accepting each other's ballots. */
+ * one liar has pulled up to different heights go on accepting each other's ballots. The counters up
+ * to `free_counter`, which follows the date (F5), cost nothing, and inv. 1 leaves them out. */
 
 #define LEAP_NS_MAX (TN_COUNTER_LEAP_MAX / TN_COUNTER_PACE)
 
@@ -321,6 +323,8 @@ static bool follow_counter(struct tn__lease_turn *turn, uint64_t counter)
             lease->counter_seen = counter;
             return true;
         }
+        lease->counter_seen =
+            tn__larger(lease->counter_seen, tn__smaller(counter, lease->free_counter)); /* F5 */
         tn_time from = sender->leaps_until > turn->now ? sender->leaps_until : turn->now;
         tn_time left = turn->now + LEAP_NS_MAX - from;
         tn_assert(left <= LEAP_NS_MAX);
@@ -620,9 +624,7 @@ static void on_timer(struct tn__lease_turn *turn)
 tn_time tn_lease_deadline(const struct tn_lease *lease)
 {
     tn_time deadline = lease->vanished_ns != 0 ? lease->vanished_end : TN_TIME_NEVER;
-    if (lease->voter.version > 1 && lease->report_at < deadline) {
-        deadline = lease->report_at;
-    }
+    deadline = tn__smaller(deadline, tn__lease_report_deadline(lease));
     if (lease->move_at != 0 && lease->move_at < deadline) {
         deadline = lease->move_at;
     }

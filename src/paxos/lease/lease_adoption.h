@@ -70,10 +70,10 @@ static inline bool tn__lease_is_adopting(const struct tn__lease_proposer *propos
 
 /* P3: the proposer is about to send the first Accept of its attempt. */
 static inline void tn__lease_lock_propose(struct tn__lease_lock *lock,
-                                          const struct tn__lease_proposer *proposer, bool uses_tags)
+                                          const struct tn__lease_proposer *proposer)
 {
     if (!tn__lease_is_adopting(proposer)) {
-        lock->proposed_tag = uses_tags ? lock->tag : 0;
+        lock->proposed_tag = lock->tag;
     }
 }
 

@@ -487,7 +487,7 @@ static void count_answer(struct tn__lease_turn *turn, const struct tn_message *m
         break;
     case TN__LEASE_PROPOSE: /* P3: broadcast Accept */
         contender->is_successor = 0;
-        tn__lease_lock_propose(&contender->lock, &contender->proposer, turn->lease->uses_tags != 0);
+        tn__lease_lock_propose(&contender->lock, &contender->proposer);
         send_accept(turn, message->table, contender, contender->proposer.voters, 0);
         wait_for_answers(turn, message->table, contender, 0);
         break;
@@ -521,6 +521,15 @@ static void note_withheld(struct tn__lease_turn *turn, const struct tn_message *
     contender->withheld |= (uint16_t)tn__member_bit(turn->event->from);
 }
 
+/* F5: did this attempt begin before the cluster had chosen its first counter? Its token would be
+ * below those of earlier clusters. */
+static bool is_undated(const struct tn_lease *lease, const struct tn__lease_proposer *proposer)
+{
+    return proposer->phase == TN__LEASE_PREPARING &&
+           proposer->ballot.counter < TN_DATED_COUNTER_MIN &&
+           lease->counter_seen >= TN_DATED_COUNTER_MIN;
+}
+
 void tn__lease_on_answer(struct tn__lease_turn *turn, const struct tn_message *message)
 {
     struct tn_lease *lease = turn->lease;
@@ -536,6 +545,11 @@ void tn__lease_on_answer(struct tn__lease_turn *turn, const struct tn_message *m
     if (is_forsaken(table, &contender->proposer)) {
         tn__lease_proposer_abandon(&contender->proposer);
         attempt_failed(turn, message->table, contender, TN_REASON_CLOCK, (struct tn_ballot){0});
+        return;
+    }
+    if (is_undated(lease, &contender->proposer)) {
+        tn__lease_attempt_abandon(turn, message->table, contender);
+        tn__lease_wait_until(turn, message->table, contender, turn->now);
         return;
     }
     tn_assert(turn->event->from < lease->members_count);

@@ -6,14 +6,9 @@
 #include "paxos/lease/lease_machine.h"
 #include "paxos/lease/lease_waits.h"
 
-void tn__lease_read_tags(struct tn_lease *lease)
-{
-    lease->reads_tags = 1;
-}
-
 void tn__lease_use_tags(struct tn_lease *lease)
 {
-    lease->reads_tags = lease->uses_tags = 1;
+    lease->uses_tags = 1;
 }
 
 void tn__lease_set_tag(struct tn__lease_turn *turn, uint32_t table,
@@ -30,7 +25,7 @@ void tn__lease_set_tag(struct tn__lease_turn *turn, uint32_t table,
 void tn__lease_renew_tag(struct tn__lease_turn *turn, uint32_t table,
                          struct tn__lease_contender *contender, tn_time until)
 {
-    if (contender->place != TN__CONTENDER_RENEWING || turn->lease->uses_tags == 0) {
+    if (contender->place != TN__CONTENDER_RENEWING) {
         return;
     }
     if (contender->lock.proposed_tag != contender->lock.tag) {
@@ -62,7 +57,7 @@ void tn__lease_adopt(struct tn__lease_turn *turn, uint32_t table,
 void tn__lease_lock_won(const struct tn__lease_turn *turn, struct tn__lease_contender *contender,
                         struct tn_notice *notice)
 {
-    if (contender->serves_locks == 0 || turn->lease->uses_tags == 0) {
+    if (contender->serves_locks == 0) {
         return;
     }
     notice->reserved = TN__NOTICE_TAGS;
@@ -80,7 +75,7 @@ void tn__lease_displace(struct tn__lease_turn *turn, uint32_t table, uint32_t sl
     struct tn__lease_table *names = tn__lease_table_at(turn->lease, table);
     struct tn__lease_contender *contender =
         tn__lease_table_contender(names, tn__lease_table_name(names, slot));
-    if (contender == NULL || contender->serves_locks == 0 || turn->lease->uses_tags == 0 ||
+    if (contender == NULL || contender->serves_locks == 0 ||
         contender->place == TN__CONTENDER_LEAVING ||
         !tn__lease_proposer_holds(&contender->proposer, turn->now) ||
         tn_ballot_compare(won, contender->proposer.active) <= 0) {

@@ -80,10 +80,6 @@ static inline bool tn__notice_is_adopted(const struct tn_notice *notice)
 
 /* Requests may state tags. Without this call the machine ignores these fields, in which a program
  * that uses tenure/lease.h may leave any values. */
-void tn__lease_read_tags(struct tn_lease *lease);
-
-/* All members understand tags from now on. Until this call no message has one, and an adoption
- * fails with TN_REASON_CONFIGURATION. */
 void tn__lease_use_tags(struct tn_lease *lease);
 
 #endif

@@ -54,17 +54,17 @@ struct tn_lease {
     uint32_t tables_count;
     uint32_t drift_ppm;
     uint32_t names_times;           /* 1: Q1 and Q3 hold */
-    uint32_t uses_tags;             /* 1: all members know H10 to H15 */
-    uint32_t reads_tags;            /* 1: requests may state tags (lease_locks.h) */
+    uint32_t uses_tags;             /* 1: requests may state tags (lease_locks.h) */
+    tn_member_set moved;            /* J5: the members that have reported the newest version */
     tn_time reported_wait_ns;       /* Q3: the longest in the reports about the newest version */
     struct tn__voter voter;         /* J4 */
     struct tn__voter_change change; /* J6, and the newest record that was executed */
     tn_time report_at;              /* J5: when the next report is due */
-    tn_member_set moved;            /* J5: the members that have reported the newest version */
-    uint32_t reserved;              /* 0 */
     tn_time move_at;                /* J4: when this node moves to the newest version; 0: not */
     uint64_t restart_word;
     uint64_t counter_seen; /* the highest, own or of others */
+    uint64_t counter_told; /* F5: `counter_seen` at the start, or when it was sent to all */
+    uint64_t free_counter; /* F5: leaps up to this counter are not limited */
     uint64_t writes;       /* numbers given to records so far */
     uint64_t written;      /* every write up to this number is durable */
     struct tn__ceiling ceiling;
@@ -265,6 +265,7 @@ void tn__lease_move_due(struct tn__lease_turn *turn);
 /* J5: report the own version to these members; and to all, from time to time. */
 void tn__lease_report(struct tn__lease_turn *turn, tn_member_set to);
 void tn__lease_report_due(struct tn__lease_turn *turn);
+tn_time tn__lease_report_deadline(const struct tn_lease *lease);
 void tn__lease_on_report(struct tn__lease_turn *turn, const struct tn_message *message);
 
 #endif

@@ -18,7 +18,7 @@ static bool request_names_one(const struct tn_request *request)
 
 static uint64_t requested_tag(const struct tn__lease_turn *turn, const struct tn_request *request)
 {
-    return turn->lease->reads_tags != 0 ? tn__request_tag(request) : 0;
+    return turn->lease->uses_tags != 0 ? tn__request_tag(request) : 0;
 }
 
 static uint32_t find_slot(struct tn__lease_turn *turn, const struct tn_request *request, bool add)
@@ -91,11 +91,7 @@ static void begin_contending(struct tn__lease_turn *turn, const struct tn_reques
 static void acquire(struct tn__lease_turn *turn, const struct tn_request *request)
 {
     struct tn__lease_table *table = tn__lease_table_at(turn->lease, request->table);
-    bool adopts = turn->lease->reads_tags != 0 && tn__request_adopts(request);
-    if (adopts && turn->lease->uses_tags == 0) {
-        refuse_acquire(turn, request, TN_REASON_CONFIGURATION);
-        return;
-    }
+    bool adopts = turn->lease->uses_tags != 0 && tn__request_adopts(request);
     uint32_t slot = find_slot(turn, request, true);
     struct tn__lease_contender *contender =
         slot == TN__SLOT_NONE ? NULL : tn__lease_table_contend(table, slot);

@@ -23,9 +23,8 @@
  *     Only then does it repeat Accept, with that time and the same ballot. Each Accept of the
  *     attempt still covers t_d, so the votes for both count, in any order.
  *
- * Messages carry lease times only after tn__lease_name_times(). Without that call, or with a peer
- * that sends no lease times, all members must configure equal durations. The connection handshake
- * checks that, and each Prepare carries a hash of the durations for the same check.
+ * Messages carry lease times only after tn__lease_name_times(). Without that call, all members
+ * must configure equal durations. Each Prepare carries a hash of the durations to check that.
  */
 #ifndef TN_LEASE_LEASE_TIMES_H
 #define TN_LEASE_LEASE_TIMES_H

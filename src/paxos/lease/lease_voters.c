@@ -144,13 +144,13 @@ void tn__lease_move_due(struct tn__lease_turn *turn)
 
 /* ---- Reports --------------------------------------------------------------------------------- */
 
-void tn__lease_report(struct tn__lease_turn *turn, tn_member_set to)
+static void send_report(struct tn__lease_turn *turn, tn_member_set to)
 {
     struct tn_lease *lease = turn->lease;
     struct tn_effects *effects = turn->effects;
     to &= ~tn__member_bit(lease->self);
-    if (lease->voter.version <= 1 || to == 0) {
-        return; /* J6: the first change needs no reports */
+    if (to == 0) {
+        return;
     }
     tn_assert(effects->messages_count < TN_EFFECT_MESSAGES_MAX);
     struct tn__voter_report report = tn__voter_report(&lease->voter, &lease->ceiling);
@@ -167,12 +167,55 @@ void tn__lease_report(struct tn__lease_turn *turn, tn_member_set to)
     memcpy(message->name, report_name, sizeof(report_name) - 1);
 }
 
+/* F5: a report of version 1 only serves to send the counter, which its frame's header has. */
+static bool is_dated_founder(const struct tn_lease *lease)
+{
+    return lease->voter.version == 1 && lease->counter_seen >= TN_DATED_COUNTER_MIN &&
+           lease->ceiling.pending != 0;
+}
+
+void tn__lease_report(struct tn__lease_turn *turn, tn_member_set to)
+{
+    /* J6: the first change needs no reports. */
+    if (turn->lease->voter.version > 1 || is_dated_founder(turn->lease)) {
+        send_report(turn, to);
+    }
+}
+
+/* The members that get a report from time to time. */
+static tn_member_set report_targets(const struct tn_lease *lease)
+{
+    tn_member_set behind = 0;
+    if (lease->voter.version > 1) {
+        return tn__members_all(lease->members_count);
+    }
+    for (uint32_t i = 0; i < lease->members_count && is_dated_founder(lease); i++) {
+        bool is_behind = i != lease->self && lease->known[i].counter < TN_DATED_COUNTER_MIN;
+        behind |= is_behind ? tn__member_bit(i) : 0; /* F5 */
+    }
+    return behind;
+}
+
+static bool owes_counter(const struct tn_lease *lease)
+{
+    return lease->counter_told < TN_DATED_COUNTER_MIN && is_dated_founder(lease);
+}
+
+tn_time tn__lease_report_deadline(const struct tn_lease *lease)
+{
+    return owes_counter(lease) ? 0 : report_targets(lease) != 0 ? lease->report_at : TN_TIME_NEVER;
+}
+
 void tn__lease_report_due(struct tn__lease_turn *turn)
 {
     struct tn_lease *lease = turn->lease;
+    if (owes_counter(lease)) { /* F5 */
+        lease->counter_told = lease->counter_seen;
+        send_report(turn, tn__members_all(lease->members_count));
+    }
     if (turn->now >= lease->report_at) {
         lease->report_at = turn->now + longest_restart_wait(lease);
-        tn__lease_report(turn, tn__members_all(lease->members_count));
+        send_report(turn, report_targets(lease));
     }
 }
 
@@ -202,6 +245,14 @@ void tn__lease_voter_written(struct tn__lease_turn *turn, uint64_t write)
         lease->report_at = turn->now;
         tn__lease_report_due(turn);
     }
+}
+
+/* ---- The first version ----------------------------------------------------------------------- */
+
+void tn__lease_follow_date(struct tn_lease *lease, uint64_t first, uint64_t free_counter)
+{
+    lease->counter_seen = tn__larger(lease->counter_seen, first);
+    lease->free_counter = free_counter;
 }
 
 /* ---- The next change ------------------------------------------------------------------------- */

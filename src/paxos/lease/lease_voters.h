@@ -14,4 +14,8 @@ bool tn__lease_propose_voters(const struct tn_lease *lease, tn_member_set voters
  * the vote of a removed voter any more (J10). */
 tn_member_set tn__lease_voters_moved(const struct tn_lease *lease);
 
+/* F5: the next ballot is above `first`. Other members' counters are followed up to `free_counter`
+ * without a limit on leaps. tn_lease_deadline() may change. */
+void tn__lease_follow_date(struct tn_lease *lease, uint64_t first, uint64_t free_counter);
+
 #endif

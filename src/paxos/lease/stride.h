@@ -1,6 +1,6 @@
 /* How far ahead of the ballots a node raises its ceiling (F1, G4).
  *
- * A restart and a change of voters skip the counters up to a ceiling. A restored cluster begins at
+ * A restart and a change of voters skip the counters up to a ceiling. A new cluster begins at
  * a counter that follows the date, and must never overtake the date
  * (paxos/disk/recovery_ceiling.h). So a node reserves only counters that the time has paid for. It
  * keeps a *limit* for its ceiling:
@@ -26,11 +26,12 @@
 #include <tenure/types.h>
 
 #include "common/base/numbers.h"
+#include "common/node_base/date_floor.h"
 
 #define TN_STRIDE_MIN (1ULL << 28) /* 4,096 attempts */
 
-/* Each restore begins above this counter. So a cluster that began at 0 has the full stride. */
-#define TN_STRIDE_FIRST_LIMIT (1ULL << 56)
+/* A cluster that began at 0 does not follow the date, so it has the full stride. */
+#define TN_STRIDE_FIRST_LIMIT TN_DATED_COUNTER_MIN
 
 struct tn__stride {
     uint64_t counter; /* the highest so far */

@@ -518,14 +518,27 @@ static bool has_better_source(const struct tn__log_turn *turn)
     return best != TN__LOG_NOBODY && !is_absent(log, best);
 }
 
+/* When the leader counts as missing, unless it is heard again. */
+static tn_time leader_missed_at(const struct tn_log *log)
+{
+    return tn__log_later(log->leader_until, SILENCE * log->options.election_ns);
+}
+
 /* Ignore the member until it answers. An answer that may be arriving defers that, but only for a
- * while: the member's long frames also arrive if neither the FETCH nor a ping has reached it. */
+ * while: the member's long frames also arrive if neither the FETCH nor a ping has reached it. The
+ * answer may also wait behind pieces of a checkpoint, and their copy would end with the member.
+ * A leader that is heard is never ignored then: the need for a checkpoint would only end until its
+ * next heartbeat, and the copy would begin anew. */
 static void note_overdue(struct tn__log_turn *turn, uint32_t member)
 {
     struct tn__log_peer *peer = &turn->log->peers[member];
     peer->overdue_at = peer->overdue_at != 0 ? peer->overdue_at : turn->now;
     tn_time ignored_at = tn__log_later(peer->overdue_at, SILENCE * turn->log->options.election_ns);
-    if (await_overdue(turn, member) == 0 || turn->now >= ignored_at) {
+    bool is_copying = turn->log->checkpoint_asked != 0 && turn->log->copy_until > turn->now;
+    bool is_silent = await_overdue(turn, member) == 0 || (turn->now >= ignored_at && !is_copying);
+    bool keeps_need = turn->log->checkpoint_asked != 0 && member == turn->log->leader &&
+                      turn->now < leader_missed_at(turn->log);
+    if (is_silent && !keeps_need) {
         peer->committed = 0;
         peer->lacks = 0;
     }
@@ -586,8 +599,7 @@ static tn_time poll_time(const struct tn_log *log)
         tn__log_rests(log)) {
         return TN_TIME_NEVER;
     }
-    tn_time missed = tn__log_later(log->leader_until, SILENCE * log->options.election_ns);
-    return tn__larger(log->poll_at, missed);
+    return tn__larger(log->poll_at, leader_missed_at(log));
 }
 
 /* `leader_until` is election_ns after the leader's last message. */

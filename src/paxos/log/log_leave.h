@@ -34,8 +34,8 @@ bool tn__log_is_draining(const struct tn_log *log);
 /* Does this member lead, with slots that are not committed yet? */
 bool tn__log_has_slots_in_flight(const struct tn_log *log);
 
-/* `level` is the feature level in use, and must outlive the machine. Without this call the machine
- * sends no RECALL. */
-void tn__log_follow_level(struct tn_log *log, const uint32_t *level);
+/* Without this call the machine sends no RECALL, which a program that drives the log itself
+ * (tenure/log.h) may not deliver. */
+void tn__log_use_recalls(struct tn_log *log);
 
 #endif

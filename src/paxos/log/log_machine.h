@@ -40,7 +40,6 @@
 #include <tenure/log.h>
 
 #include "common/node_base/bulk_pings.h"
-#include "common/node_base/feature_level.h"
 #include "common/base/numbers.h"
 #include "paxos/log/log_acceptor.h"
 #include "paxos/log/log_configuration.h"
@@ -305,7 +304,7 @@ struct tn_log {
     struct tn__bulk_pings *pings; /* borrowed; NULL: timeouts alone decide about repetitions */
     tn_time forwards_kept_until;  /* N4: no forward is overdue before, as it may be under way */
     tn_time recall_at;            /* N9: the oldest forward is not recalled for its age before */
-    const uint32_t *level;        /* borrowed: the feature level in use; NULL: the first */
+    uint64_t recalls;             /* 1: after tn__log_use_recalls() */
     const enum tn__log_pressure *pressure; /* borrowed; NULL: none */
     uint64_t has_ignored;                  /* K9: an ACCEPT, during the present or last wait */
     uint64_t assigned_upto; /* K9: the highest slot that a forward of this member has got */
@@ -462,7 +461,7 @@ static inline bool tn__log_is_alone(const struct tn_log *log)
 
 static inline bool tn__log_recalls(const struct tn_log *log)
 {
-    return log->level != NULL && *log->level >= TN_FEATURE_RECALLS;
+    return log->recalls != 0;
 }
 
 static inline tn_time tn__log_later(tn_time now, tn_time span)
@@ -603,7 +602,7 @@ tn_time tn__log_own_turn_at(const struct tn_log *log, uint32_t target);
 
 void tn__log_on_recall(struct tn__log_turn *turn, const struct tn_log_message *message);
 void tn__log_on_recall_answer(struct tn__log_turn *turn, const struct tn_log_message *message);
-/* Recall all forwards to the member at the end of this step, if the feature level allows it. */
+/* Recall all forwards to the member at the end of this step, if the machine uses recalls. */
 void tn__log_recall(struct tn_log *log, uint32_t member);
 void tn__log_recalls_due(struct tn__log_turn *turn);
 tn_time tn__log_recall_deadline(const struct tn_log *log);

@@ -115,30 +115,6 @@ tn_member_set tn__log_guest_members(const struct tn_log *log)
     return members;
 }
 
-tn_member_set tn__log_synced_more(const struct tn_log *log)
-{
-    uint64_t synced = log->peers[tn__log_self(log)].acknowledged;
-    tn_member_set members = 0;
-    if (log->proposer.phase == TN__LOG_PREPARING) {
-        members = log->proposer.promised | tn__log_ahead(log);
-    }
-    for (uint32_t i = 0; i < log->options.nodes_count && tn__log_leads(log); i++) {
-        const struct tn__log_peer *peer = &log->peers[i];
-        bool is_ahead = peer->votes != 0 && peer->silent == 0 && peer->acknowledged > synced;
-        members |= is_ahead ? tn__log_bit(i) : 0;
-    }
-    return members & tn__log_now(log)->voters;
-}
-
-tn_member_set tn__log_silent_since(const struct tn_log *log, tn_time since)
-{
-    tn_member_set members = 0;
-    for (uint32_t i = 0; i < log->options.nodes_count && tn__log_leads(log); i++) {
-        members |= i != tn__log_self(log) && log->peers[i].answered <= since ? tn__log_bit(i) : 0;
-    }
-    return members;
-}
-
 bool tn__log_stand_aside(struct tn_log *log, bool stands_aside)
 {
     stands_aside = stands_aside && !tn__log_is_leased(log); /* G7: the mode may have changed */

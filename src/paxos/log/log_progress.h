@@ -59,13 +59,6 @@ bool tn__log_is_proposing(const struct tn_log *log, const struct tn_log_value *v
 /* Leader: the members whose forwarded values wait here for a slot. */
 tn_member_set tn__log_guest_members(const struct tn_log *log);
 
-/* Leader: the voters that have synced more slots than this member, and have no overdue reply.
- * Candidate: those that have synced a promise for it, or have committed more. */
-tn_member_set tn__log_synced_more(const struct tn_log *log);
-
-/* Leader: the other members that have answered no heartbeat sent after `since`. */
-tn_member_set tn__log_silent_since(const struct tn_log *log, tn_time since);
-
 /* While `stands_aside` is true, this member does not lead a free group, and forwards its values.
  * Returns true if that is a change. It takes effect with the next step. */
 bool tn__log_stand_aside(struct tn_log *log, bool stands_aside);

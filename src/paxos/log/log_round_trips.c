@@ -12,9 +12,9 @@ void tn__log_follow_round_trips(struct tn_log *log, const struct tn__round_trips
     log->round_trips = trips;
 }
 
-void tn__log_follow_level(struct tn_log *log, const uint32_t *level)
+void tn__log_use_recalls(struct tn_log *log)
 {
-    log->level = level;
+    log->recalls = 1;
 }
 
 void tn__log_follow_bulk_pings(struct tn_log *log, struct tn__bulk_pings *pings)

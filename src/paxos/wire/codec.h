@@ -15,8 +15,8 @@
  *            0x20 lease 16 (PREPARE, PROMISE, CLOSED, ACCEPT, REFUSED)
  *            0x40 remaining 8 (PROMISE, CLOSED, REFUSED, LEARN; from protocol version 5 on also
  *                 PREPARE, ACCEPT and REPORT, see paxos/lease/lease_times.h)
- *            0x80 token 8 (LEARN); from feature level 6 on also the tag of a lock (PREPARE,
- *                 PROMISE, ACCEPT, see paxos/lease/lease_locks.h)
+ *            0x80 token 8 (LEARN), or the tag of a lock (PREPARE, PROMISE, ACCEPT, see
+ *                 paxos/lease/lease_locks.h)
  *
  * An optional field is present if and only if it is not zero, so every message has one encoding
  * and every valid encoding is one message (inv. codec 1). Fields that a kind does not have are not

@@ -37,6 +37,9 @@
  * speaks the highest one that both sides know. */
 #define TN_PROTOCOL_VERSION_MIN 4
 #define TN_PROTOCOL_VERSION_LEVELS 5
+/* The lowest version of a HELLO. Other frames may have any version. */
+#define TN_PROTOCOL_VERSION_FLOOR                                                                  \
+    (TN_PROTOCOL_VERSION_MIN + TN_FEATURE_LEVEL_FLOOR - TN_FEATURE_LEVEL_FIRST)
 #define TN_PROTOCOL_VERSION_MAX                                                                    \
     (TN_PROTOCOL_VERSION_MIN + TN_FEATURE_LEVEL - TN_FEATURE_LEVEL_FIRST)
 

@@ -6,6 +6,7 @@
 
 #include "common/base/assert.h"
 #include "common/base/bytes.h"
+#include "common/node_base/date_floor.h"
 
 enum {
     HELLO_VERSION_MIN = 0,
@@ -108,11 +109,10 @@ struct tn__program tn__hello_program(const struct tn__hello *hello)
 {
     struct tn__program program = {.known = tn__level_of_protocol(hello->version_max),
                                   .level = tn__level_of_protocol(hello->version_min),
-                                  .has_disk = hello->diskless == 0,
-                                  .release = TN_RELEASE_FIRST_LEVEL};
-    if (hello->version_max >= TN_PROTOCOL_VERSION_LEVELS) {
-        memcpy(program.release, hello->release, sizeof(program.release));
-    }
+                                  .has_disk = hello->diskless == 0};
+    program.date_floor =
+        tn__stored_date_floor(hello->members.version, hello->members.ceiling, hello->node);
+    memcpy(program.release, hello->release, sizeof(program.release));
     for (uint32_t i = 0; i < hello->tables_count; i++) {
         program.asked_ns[i] = hello->tables[i].proposer_ns;
     }
@@ -147,22 +147,6 @@ static const uint8_t *names_read(const uint8_t *at, const uint8_t *end, char *na
         at += 1 + bytes;
     }
     return at;
-}
-
-static bool has_restored(const struct tn__hello *hello)
-{
-    return hello->node == TN_HELLO_NEWCOMER && hello->version_max >= TN_PROTOCOL_VERSION_LEVELS;
-}
-
-bool tn__hello_has_last_write(const struct tn__hello *hello)
-{
-    return hello->node != TN_HELLO_NEWCOMER &&
-           hello->version_max >= tn__protocol_of_level(TN_FEATURE_HEALTH);
-}
-
-static bool states_third_part(const struct tn__hello *hello)
-{
-    return hello->version_max >= tn__protocol_of_level(TN_FEATURE_HOLDINGS);
 }
 
 uint32_t tn__hello_write(uint8_t *bytes, const struct tn__hello *hello, tn_node_id receiver,
@@ -202,19 +186,17 @@ uint32_t tn__hello_write(uint8_t *bytes, const struct tn__hello *hello, tn_node_
     for (uint32_t i = 0; i < hello->listed.count; i++, at += 4) {
         tn__put_u32(at, hello->listed.names[i]);
     }
-    if (hello->version_max >= TN_PROTOCOL_VERSION_LEVELS) {
-        at = names_write(at, hello->release, sizeof(hello->release), 1);
-        at += tn__roster_write_second(at, &hello->members);
-    }
-    if (has_restored(hello)) {
+    at = names_write(at, hello->release, sizeof(hello->release), 1);
+    at += tn__roster_write_second(at, &hello->members);
+    if (hello->node == TN_HELLO_NEWCOMER) {
         tn__restored_write(at, &hello->restored);
         at += TN_RESTORED_BYTES;
-    } else if (tn__hello_has_last_write(hello)) {
+    } else {
         tn__put_u64(at, hello->last_write.slot);
         tn__put_u64(at + 8, hello->last_write.revision);
         at += LAST_WRITE_BYTES;
     }
-    at += states_third_part(hello) ? tn__roster_write_third(at, &hello->members) : 0;
+    at += tn__roster_write_third(at, &hello->members);
     struct tn__frame_header header = {
         .cluster_tag = tn__frame_cluster_tag(hello->cluster_id),
         .restart_word = hello->restart_word,
@@ -265,9 +247,6 @@ static const uint8_t *hello_lists_read(const uint8_t *body, const uint8_t *end,
     for (uint32_t i = 0; i < hello->listed.count; i++, at += 4) {
         hello->listed.names[i] = tn__get_u32(at);
     }
-    if (hello->version_max < TN_PROTOCOL_VERSION_LEVELS) {
-        return at;
-    }
     at = names_read(at, end, hello->release, sizeof(hello->release), 1);
     roster_bytes = at != NULL ? tn__roster_read_second(at, (size_t)(end - at), &hello->members) : 0;
     return roster_bytes != 0 ? at + roster_bytes : NULL;
@@ -276,21 +255,16 @@ static const uint8_t *hello_lists_read(const uint8_t *body, const uint8_t *end,
 /* The last fields. Returns the end; NULL: they are not well formed. */
 static const uint8_t *hello_end_read(const uint8_t *at, const uint8_t *end, struct tn__hello *hello)
 {
-    size_t bytes = has_restored(hello)               ? TN_RESTORED_BYTES
-                   : tn__hello_has_last_write(hello) ? LAST_WRITE_BYTES
-                                                     : 0;
+    size_t bytes = hello->node == TN_HELLO_NEWCOMER ? TN_RESTORED_BYTES : LAST_WRITE_BYTES;
     if ((size_t)(end - at) < bytes) {
         return NULL;
     }
-    if (has_restored(hello)) {
+    if (hello->node == TN_HELLO_NEWCOMER) {
         hello->restored = tn__restored_read(at);
-    } else if (bytes > 0) {
+    } else {
         hello->last_write = (struct tn__last_write){tn__get_u64(at), tn__get_u64(at + 8)};
     }
     at += bytes;
-    if (!states_third_part(hello)) {
-        return at;
-    }
     bytes = tn__roster_read_third(at, (size_t)(end - at), &hello->members);
     return bytes != 0 ? at + bytes : NULL;
 }

@@ -23,12 +23,10 @@
  *                  each behind a byte with its length; the random halves of the last 64 restart
  *                  words of the data directory, 4 bytes each, that of start n at index n % 64; the
  *                  first part of the roster (common/node_base/roster.h); how many names the start
- *                  has listed as members 1, and the CRC-32C of each 4; if the highest version is 5
- *                  or more: the version of the program, behind a byte with its length; the roster's
- *                  second part
- * From version 5 on, a newcomer ends with what its directory was restored from
- * (common/node_base/restored.h). From version 6 on, a member goes on with its last write: slot 8,
- * revision 8. Both end with the roster's third part.
+ *                  has listed as members 1, and the CRC-32C of each 4; the version of the program,
+ *                  behind a byte with its length; the roster's second part
+ * A newcomer goes on with what its directory was restored from (common/node_base/restored.h), and a
+ * member with its last write: slot 8, revision 8. Both end with the roster's third part.
  * A sender whose highest version is above ours may append; what it appends is not looked at. So
  * members of different versions can read enough of each other to refuse in a sentence.
  *
@@ -95,9 +93,9 @@ struct tn__hello {
     char name[TN_MEMBER_NAME_BYTES_MAX + 1];                /* terminated; printable, no blanks */
     char client_address[TN_CLIENT_ADDRESS_BYTES_MAX + 1];   /* terminated; printable; may be "" */
     struct tn__listed listed;
-    char release[TN_RELEASE_BYTES_MAX + 1]; /* terminated; printable; "" before version 5 */
-    struct tn__restored restored;           /* of a newcomer, from version 5 on */
-    struct tn__last_write last_write;       /* of a member, from version 6 on */
+    char release[TN_RELEASE_BYTES_MAX + 1]; /* terminated; printable */
+    struct tn__restored restored;           /* of a newcomer */
+    struct tn__last_write last_write;       /* of a member */
 };
 
 /* What a HELLO shows of the program that has sent it. */
@@ -107,15 +105,15 @@ struct tn__program {
     bool has_disk;
     char release[TN_RELEASE_BYTES_MAX + 1];
     tn_time asked_ns[TN_TABLES_MAX]; /* the lease times of its options */
+    uint64_t date_floor;             /* F5: its own, as a founder; 0: none */
 };
 
 /* What the error number of a REFUSAL does not show. A released number never changes. */
 enum tn__refusal_cause {
     TN_REFUSAL_NO_CAUSE = 0,
-    TN_REFUSAL_STARTING = 1,  /* TN_ERROR_BUSY: the sender is no member either */
-    TN_REFUSAL_DISK = 2,      /* TN_ERROR_NO_QUORUM: the repair of a disk restores the quorum */
-    TN_REFUSAL_OWN_LINKS = 3, /* TN_ERROR_NO_QUORUM: other members have a quorum */
-    /* From TN_FEATURE_REFUSAL_CODES on: */
+    TN_REFUSAL_STARTING = 1,     /* TN_ERROR_BUSY: the sender is no member either */
+    TN_REFUSAL_DISK = 2,         /* TN_ERROR_NO_QUORUM: the repair of a disk restores the quorum */
+    TN_REFUSAL_OWN_LINKS = 3,    /* TN_ERROR_NO_QUORUM: other members have a quorum */
     TN_REFUSAL_RESTORED = 4,     /* a node has a restored backup, and the sender has other data */
     TN_REFUSAL_TWO_CLUSTERS = 5, /* TN_ERROR_WRONG_CLUSTER: the name is equal, the history is not */
 };
@@ -147,6 +145,7 @@ struct tn__hello_arrival {
     /* It has a certificate or the cluster key, or is on this machine. Without that, a newcomer must
      * answer at an address that the cluster knows. */
     bool is_proved;
+    bool is_only_local; /* `is_proved` only because it is on this machine (peer_gate.h) */
     bool has_tls; /* with a certificate that is checked or not */
 };
 
@@ -189,9 +188,6 @@ struct tn__hello_answer {
  * members, durations in range, tables distinct. tn__hello_read() guarantees all of it of a peer's.
  */
 bool tn__hello_valid(const struct tn__hello *hello);
-
-/* Does this HELLO state its `last_write`? */
-bool tn__hello_has_last_write(const struct tn__hello *hello);
 
 struct tn__program tn__hello_program(const struct tn__hello *hello);
 

@@ -10,7 +10,7 @@
  *       35      1  of the label
  *       36      1  of the client's name
  *       37      1  of the request's id, at least 1
- *       38      1  1: the lock has a tag (H10), which needs TN_FEATURE_ADOPTION
+ *       38      1  1: the lock has a tag (H10)
  *       39      1  zero
  *       40         these texts, one after the other
  *              16  with a tag: the lock's id, whose secret the next id keeps */

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "common/base/assert.h"
-#include "paxos/wire/refusal_words.h"
 
 /* The offset of the error text in a REFUSAL frame: after the header and the 4-byte error code. */
 #define REFUSAL_TEXT_AT (TN_FRAME_HEADER_BYTES + 4U)
@@ -62,32 +61,6 @@ enum tn__refusal_cause tn__refusal_cut_cause(const uint8_t *bytes, struct tn__fr
     }
     header->length -= 2;
     return (enum tn__refusal_cause)code;
-}
-
-bool tn__refusal_is_known(enum tn__refusal_cause cause, uint32_t version)
-{
-    return tn__level_of_protocol(version) >=
-           (cause < TN_REFUSAL_RESTORED ? TN_FEATURE_REFUSAL_CAUSES : TN_FEATURE_REFUSAL_CODES);
-}
-
-enum tn__refusal_cause tn__refusal_cause_in_words(const char *text, uint32_t version)
-{
-    static const struct {
-        enum tn__refusal_cause cause;
-        char words[40];
-    } former[] = {{TN_REFUSAL_STARTING, TN_REFUSAL_WORDS_STARTING},
-                  {TN_REFUSAL_DISK, TN_REFUSAL_WORDS_DISK},
-                  {TN_REFUSAL_RESTORED, TN_REFUSAL_WORDS_RESTORED},
-                  {TN_REFUSAL_TWO_CLUSTERS, TN_REFUSAL_WORDS_TWO_CLUSTERS}};
-    if (tn__level_of_protocol(version) >= TN_FEATURE_REFUSAL_CODES) {
-        return TN_REFUSAL_NO_CAUSE;
-    }
-    for (size_t i = 0; i < sizeof(former) / sizeof(former[0]); i++) {
-        if (strstr(text, former[i].words) != NULL) {
-            return former[i].cause;
-        }
-    }
-    return TN_REFUSAL_NO_CAUSE;
 }
 
 int tn__refusal_cut_name(const uint8_t *bytes, struct tn__frame_header *header,

@@ -2,12 +2,10 @@
  * The cluster's name at the end of a REFUSAL frame (handshake.h): a zero byte, then the name.
  *
  * A joining node sends a hash of its cluster name in its handshake message (HELLO). If the hash
- * does not match, the member refuses the node, and appends the right name to the refusal. The name
- * is sent only to nodes of protocol version 5 or later, because version 4 would reject such a frame
- * as malformed.
+ * does not match, the member refuses the node, and appends the right name to the refusal.
  *
  * In place of a name, one byte from 1 to 31 is a cause (enum tn__refusal_cause). No name has such a
- * byte. A cause is sent only to nodes that know it.
+ * byte.
  */
 #ifndef TN_WIRE_REFUSAL_NAME_H
 #define TN_WIRE_REFUSAL_NAME_H
@@ -31,12 +29,5 @@ int tn__refusal_cut_name(const uint8_t *bytes, struct tn__frame_header *header,
  * result may be a cause of a later release. */
 uint32_t tn__refusal_add_cause(uint8_t *bytes, uint32_t length, enum tn__refusal_cause cause);
 enum tn__refusal_cause tn__refusal_cut_cause(const uint8_t *bytes, struct tn__frame_header *header);
-
-/* Does a node whose highest protocol version is this one know the cause? */
-bool tn__refusal_is_known(enum tn__refusal_cause cause, uint32_t version);
-
-/* The cause of a REFUSAL without a code, whose header has this version. Only a release before
- * TN_FEATURE_REFUSAL_CODES states one in its text. */
-enum tn__refusal_cause tn__refusal_cause_in_words(const char *text, uint32_t version);
 
 #endif

@@ -12,18 +12,21 @@
 
 #include "server/backup/backup.h"
 #include "server/backup/backup_disk.h"
+#include "common/base/bytes.h"
 #include "common/base/numbers.h"
 #include "server/kv/kv_auth.h"
 #include "node/runtime/group/node_group_compare.h"
 #include "common/os/clock.h"
 #include "common/node_os/file_posix.h"
 
-#define TIME_FORMAT "-%Y%m%dT%H%M%SZ.backup"
-#define TIME_BYTES sizeof("-20261224T081500Z.backup")
-#define NAME_BYTES (TN_MEMBER_NAME_BYTES_MAX + TIME_BYTES)
+#define TIME_FORMAT "-%Y%m%dT%H%M%SZ"
+#define TIME_BYTES sizeof("-20261224T081500Z")
+#define TAG_BYTES sizeof("-0123456789abcdef")
+#define NAME_BYTES (TN_MEMBER_NAME_BYTES_MAX + TIME_BYTES + TAG_BYTES + sizeof(".backup"))
 
 /* After a failure. */
 #define TRY_AGAIN_NS (60 * TN_SECOND)
+#define READ_AGAIN_NS TN_SECOND
 
 /* The disk is measured so often between backups, and after so many bytes of one. */
 #define MEASURE_NS (5 * TN_SECOND)
@@ -31,17 +34,15 @@
 
 /* ---- Names ----------------------------------------------------------------------------------- */
 
-struct listed {
-    char name[NAME_BYTES];
-    time_t made_at;
-    uint64_t bytes; /* that its deletion frees */
-    bool is_ahead;  /* made_at is later than the present time */
+struct backup_path {
+    char text[sizeof(((struct tn__node_config *)NULL)->backup_dir) + NAME_BYTES];
+    size_t name_at; /* where the file's name begins */
 };
 
 struct listing {
     const struct tn__node_config *config;
     time_t now;
-    struct listed *backups;
+    struct tn__backup_entry *backups;
     size_t count;
     bool lacks_memory;
 };
@@ -54,37 +55,71 @@ static time_t date(void)
     return now.tv_sec;
 }
 
-/* When the backup with this name was made; -1: it is none of this member. */
-static time_t time_of(const char *member, const char *name)
+uint64_t tn__backup_cluster_tag(const struct tn_node *node)
+{
+    const struct tn__node_config *config = tn__node_config_of(node);
+    const uint8_t *id = config->roster.cluster_id;
+    /* A cluster that a server founds by itself has the hash of its name as its id, also when it is
+     * founded again. Then only the id of the data directory shows the difference. */
+    if (memcmp(id, config->cluster_id, sizeof(config->cluster_id)) == 0) {
+        id = tn__node_greeting_of(node)->hello.disk_id;
+    }
+    return tn__larger(tn__get_u64(id) ^ tn__get_u64(id + 8), 1);
+}
+
+static struct backup_path path_of(const struct tn__node_config *config,
+                                  const struct tn__backup_entry *backup)
+{
+    struct backup_path path = {.name_at = strlen(config->backup_dir) + 1};
+    struct tm parts = {0};
+    char when[TIME_BYTES] = "";
+    char tag[TAG_BYTES] = "";
+    gmtime_r(&(time_t){backup->made_at}, &parts);
+    (void)strftime(when, sizeof(when), TIME_FORMAT, &parts);
+    if (backup->cluster != 0) {
+        snprintf(tag, sizeof(tag), "-%016llx", (unsigned long long)backup->cluster);
+    }
+    snprintf(path.text, sizeof(path.text), "%s/%s%s%s.backup", config->backup_dir, config->name,
+             when, tag);
+    return path;
+}
+
+/* Read a name that ends with `suffix` after ".backup". False: it is no backup of this member. */
+static bool parse_name(const struct listing *listing, const char *name, const char *suffix,
+                       struct tn__backup_entry *backup)
 {
     struct tm parts = {0};
-    size_t length = strlen(member);
-    if (strncmp(name, member, length) != 0 || strlen(name) != length + TIME_BYTES - 1) {
-        return -1;
+    size_t length = strlen(listing->config->name);
+    const char *tag = strncmp(name, listing->config->name, length) == 0
+                          ? strptime(name + length, TIME_FORMAT, &parts)
+                          : NULL;
+    if (tag == NULL) {
+        return false;
     }
-    const char *end = strptime(name + length, TIME_FORMAT, &parts);
-    return end != NULL && *end == '\0' ? timegm(&parts) : -1;
+    *backup = (struct tn__backup_entry){.made_at = timegm(&parts),
+                                        .cluster = *tag == '-' ? strtoull(tag + 1, NULL, 16) : 0};
+    backup->is_ahead = backup->made_at > listing->now;
+    const struct backup_path path = path_of(listing->config, backup);
+    length = strlen(path.text + path.name_at);
+    return strncmp(name, path.text + path.name_at, length) == 0 &&
+           strcmp(name + length, suffix) == 0;
 }
 
 static bool add_name(void *visitor, const char *name)
 {
     struct listing *listing = visitor;
-    time_t made_at = time_of(listing->config->name, name);
-    if (made_at < 0) {
+    struct tn__backup_entry backup;
+    if (!parse_name(listing, name, "", &backup)) {
         return true;
     }
-    void *grown = realloc(listing->backups, (listing->count + 1) * sizeof(listing->backups[0]));
+    void *grown = realloc(listing->backups, (listing->count + 1) * sizeof(backup));
     if (grown == NULL) {
         listing->lacks_memory = true;
         return false;
     }
+    backup.bytes = tn__backup_disk_freed_by(path_of(listing->config, &backup).text);
     listing->backups = grown;
-    struct listed *backup = &listing->backups[listing->count++];
-    *backup = (struct listed){.made_at = made_at, .is_ahead = made_at > listing->now};
-    snprintf(backup->name, NAME_BYTES, "%s", name);
-    char path[sizeof(listing->config->backup_dir) + NAME_BYTES];
-    snprintf(path, sizeof(path), "%s/%s", listing->config->backup_dir, backup->name);
-    backup->bytes = tn__backup_disk_freed_by(path);
+    listing->backups[listing->count++] = backup;
     return true;
 }
 
@@ -92,13 +127,11 @@ static bool add_name(void *visitor, const char *name)
 static bool remove_unfinished(void *visitor, const char *name)
 {
     const struct listing *listing = visitor;
-    const struct tn__node_config *config = listing->config;
-    char finished[NAME_BYTES];
-    char path[sizeof(config->backup_dir) + NAME_BYTES + sizeof(TN_BACKUP_UNFINISHED)];
-    size_t length = strlen(config->name) + TIME_BYTES - 1;
-    snprintf(finished, sizeof(finished), "%.*s", (int)length, name);
-    if (time_of(config->name, finished) >= 0 && strcmp(name + length, TN_BACKUP_UNFINISHED) == 0) {
-        snprintf(path, sizeof(path), "%s/%s" TN_BACKUP_UNFINISHED, config->backup_dir, finished);
+    struct tn__backup_entry backup;
+    char path[sizeof(struct backup_path) + sizeof(TN_BACKUP_UNFINISHED)];
+    if (parse_name(listing, name, TN_BACKUP_UNFINISHED, &backup)) {
+        snprintf(path, sizeof(path), "%s" TN_BACKUP_UNFINISHED,
+                 path_of(listing->config, &backup).text);
         (void)remove(path); /* else the next backup tries it again */
     }
     return true;
@@ -117,44 +150,35 @@ static int visit(struct listing *listing, bool (*visitor)(void *listing, const c
     return listing->lacks_memory ? TN_ERROR_NO_MEMORY : error;
 }
 
-static int compare(const void *one, const void *other)
-{
-    const struct listed *a = one;
-    const struct listed *b = other;
-    if (a->is_ahead != b->is_ahead) {
-        return a->is_ahead ? -1 : 1;
-    }
-    return strcmp(a->name, b->name);
-}
-
 /* The backups of this member, the oldest first. Free `backups`. */
 static int list(const struct tn__node_config *config, struct listing *listing)
 {
     *listing = (struct listing){.config = config, .now = date()};
     int error = visit(listing, add_name);
     if (listing->count > 1) {
-        qsort(listing->backups, listing->count, sizeof(listing->backups[0]), compare);
+        qsort(listing->backups, listing->count, sizeof(listing->backups[0]),
+              tn__backup_entry_compare);
     }
     return error;
 }
 
-static int remove_listed(const struct tn__node_config *config, const struct listed *backup)
+static int remove_backup(const char *path)
 {
-    char path[sizeof(config->backup_dir) + NAME_BYTES];
-    snprintf(path, sizeof(path), "%s/%s", config->backup_dir, backup->name);
     return remove(path) == 0 || errno == ENOENT ? TN_OK : tn__file_posix_error(errno);
 }
 
-static void remove_old(struct tn_node *node)
+static void remove_old(const struct tn__backup_schedule *schedule)
 {
-    const struct tn__node_config *config = tn__node_config_of(node);
+    const struct tn__node_config *config = tn__node_config_of(schedule->node);
     struct listing listing;
     int error = list(config, &listing);
     for (size_t i = 0; error == TN_OK && i + config->backups_kept < listing.count; i++) {
-        error = remove_listed(config, &listing.backups[i]);
+        if (tn__backup_may_delete(listing.backups, listing.count, i, schedule->cluster)) {
+            error = remove_backup(path_of(config, &listing.backups[i]).text);
+        }
     }
     if (error != TN_OK) {
-        tn__node_log(node, TN_LEVEL_WARNING, "old backups in %s can't be removed: %s",
+        tn__node_log(schedule->node, TN_LEVEL_WARNING, "old backups in %s can't be removed: %s",
                      config->backup_dir, tn__backup_file_error(error));
     }
     free(listing.backups);
@@ -165,10 +189,11 @@ static void report_ahead(struct tn__backup_schedule *schedule, const struct list
 {
     bool is_ahead = listing->count > 0 && listing->backups[0].is_ahead;
     if (is_ahead && !schedule->is_ahead_told) {
+        const struct backup_path path = path_of(listing->config, &listing->backups[0]);
         tn__node_log(schedule->node, TN_LEVEL_WARNING,
                      "the backup %s has a later date than this machine, so it counts as the "
                      "oldest. Check the clock",
-                     listing->backups[0].name);
+                     path.text + path.name_at);
     }
     schedule->is_ahead_told = is_ahead;
 }
@@ -211,18 +236,22 @@ static uint64_t make_space(const struct tn__backup_schedule *schedule, uint64_t 
     size_t count = list(config, &listing) == TN_OK ? listing.count : 0;
     struct tn__backup_space space = tn__backup_disk_measure(config, store_bytes(schedule));
     space.new_bytes = new_bytes;
-    for (size_t i = 0; i + 1 < count; i++) {
+    for (size_t i = 0; i < count; i++) {
+        if (!tn__backup_may_delete(listing.backups, count, i, schedule->cluster)) {
+            listing.backups[i].bytes = 0;
+        }
         space.old_bytes += listing.backups[i].bytes;
     }
     struct tn__backup_plan plan = tn__backup_space_plan(&space);
-    for (size_t i = 0; i + 1 < count && plan.delete_bytes > 0; i++) {
-        const struct listed *old = &listing.backups[i];
-        if (old->bytes > 0 && remove_listed(config, old) == TN_OK) {
+    for (size_t i = 0; i < count && plan.delete_bytes > 0; i++) {
+        const struct tn__backup_entry *old = &listing.backups[i];
+        const struct backup_path path = path_of(config, old);
+        if (old->bytes > 0 && remove_backup(path.text) == TN_OK) {
             plan.delete_bytes -= tn__smaller(plan.delete_bytes, old->bytes);
             tn__node_log(schedule->node, TN_LEVEL_WARNING,
                          "the backup %s is deleted early, because %s is short of space. Give it "
                          "more, or lower --backup-keep",
-                         old->name, config->backup_dir);
+                         path.text + path.name_at, config->backup_dir);
         }
     }
     free(listing.backups);
@@ -291,30 +320,42 @@ static int write_backup(struct tn__backup_schedule *schedule)
     const struct tn__node_config *config = tn__node_config_of(schedule->node);
     struct tn__backup *backup = malloc(sizeof(*backup));
     struct tn__backup_file file;
-    struct tm parts;
-    char when[TIME_BYTES];
-    char path[sizeof(config->backup_dir) + NAME_BYTES];
-    time_t now = date();
-    gmtime_r(&now, &parts);
-    (void)strftime(when, sizeof(when), TIME_FORMAT, &parts);
-    snprintf(path, sizeof(path), "%s/%s%s", config->backup_dir, config->name, when);
+    const struct backup_path path = path_of(
+        config, &(struct tn__backup_entry){.made_at = date(), .cluster = schedule->cluster});
     if (backup == NULL ||
         !tn__backup_begin(backup, schedule->kv, tn__node_stored_ceiling(schedule->node))) {
         free(backup);
         return TN_ERROR_NO_MEMORY;
     }
-    int error = tn__backup_file_open(&file, path);
+    int error = tn__backup_file_open(&file, path.text);
     error = error == TN_OK ? write_pieces(schedule, backup, &file) : error;
     tn__backup_file_close(&file);
     tn__backup_end(backup);
     free(backup);
     if (error == TN_OK && schedule->on_written != NULL) {
-        schedule->on_written(schedule->context, path);
+        schedule->on_written(schedule->context, path.text);
     }
     return error;
 }
 
 /* ---- The thread ------------------------------------------------------------------------------ */
+
+/* Has the store all acknowledged writes? This warns once for each outage. */
+static bool is_up_to_date(struct tn__backup_schedule *schedule)
+{
+    int error = schedule->await_latest != NULL ? schedule->await_latest(schedule->group) : TN_OK;
+    if (error != TN_OK && error != TN_ERROR_CLOSED && !schedule->is_stale) {
+        tn__node_note_backup(schedule->node, true);
+        tn__node_event(schedule->node, TN_NODE_EVENT_BACKUP, TN_LEVEL_WARNING,
+                       "a scheduled backup waits for a quorum");
+        tn__node_log(schedule->node, TN_LEVEL_WARNING,
+                     "no backup is made until a quorum confirms that this member is up to date "
+                     "(%s). To save its own state, run: tenure backup --serializable FILE",
+                     tn_strerror(error));
+    }
+    schedule->is_stale = error != TN_OK;
+    return error == TN_OK;
+}
 
 /* Returns when there is something to do again, from now. */
 static tn_time tend(struct tn__backup_schedule *schedule)
@@ -328,6 +369,10 @@ static tn_time tend(struct tn__backup_schedule *schedule)
         tn__node_note_backup(schedule->node, true);
         return TRY_AGAIN_NS;
     }
+    if (!is_up_to_date(schedule)) {
+        (void)make_space(schedule, 0);
+        return READ_AGAIN_NS;
+    }
     /* The write reports a directory that can't be used. */
     (void)visit(&(struct listing){.config = config}, remove_unfinished);
     schedule->missing_bytes = 0;
@@ -337,7 +382,7 @@ static tn_time tend(struct tn__backup_schedule *schedule)
     if (error == TN_OK) {
         tn__node_event(schedule->node, TN_NODE_EVENT_BACKUP, TN_LEVEL_INFO,
                        "a scheduled backup is written");
-        remove_old(schedule->node);
+        remove_old(schedule);
         return wait_of(schedule);
     }
     if (schedule->missing_bytes > 0) {

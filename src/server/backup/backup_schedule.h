@@ -1,10 +1,13 @@
 /* Backups that a member makes by itself: `tenured --backup-to DIR`.
  *
- *     NAME-20261224T081500Z.backup     one for each time, in UTC; so the names rise with the time
+ *     NAME-20261224T081500Z-TAG.backup     the time in UTC, so the names rise with the time
  *
- * After each new one, the oldest of this member's are removed, so that the wanted number stays. The
- * next one is due a fixed time after the newest file, also after a restart. A file whose time
- * has not come yet was named by another clock. It counts as the oldest, and delays nothing.
+ * TAG is 16 hexadecimal digits that identify the cluster. Releases up to 0.9.0 wrote no "-TAG".
+ *
+ * After each new one, the oldest of this member's are removed, so that the wanted number stays, and
+ * the newest one of each cluster. The next one is due a fixed time after the newest file, also
+ * after a restart. A file whose time has not come yet was named by another clock. It counts as the
+ * oldest, and delays nothing. Each backup follows a linearizable read, so none is stale.
  *
  * Backups leave the member the space that it needs (node/replica/durable/backup_space.h). The
  * thread measures the disk before and during each backup, and every few seconds between them.
@@ -18,18 +21,24 @@
 #include "node/runtime/node_front.h"
 
 struct tn__backup_schedule {
-    /* The caller may set these three before the start. The thread calls it for each new file. */
+    /* The caller may set these before the start. The thread calls on_written() for each file. */
     void (*on_written)(void *context, const char *path);
     void *context;
-    const struct tn_group *group; /* the store's; no backup is made if a comparison has halted it */
+    struct tn_group *group; /* the store's; no backup is made if a comparison has halted it */
+    int (*await_latest)(struct tn_group *group); /* returns the result of a linearizable read */
+    uint64_t cluster;                            /* from tn__backup_cluster_tag() */
 
     struct tn_node *node;
     struct tn__kv *kv;
     const struct tn__kv_host *host; /* has the lock of `kv` */
     struct tn__worker worker;
     bool is_ahead_told;     /* the worker's: it has warned of a file whose time has not come yet */
+    bool is_stale;          /* the worker's: its last linearizable read has failed */
     uint64_t missing_bytes; /* the worker's: what the present backup lacks; 0: it fits */
 };
+
+/* The tag for the names of this member's backups, which is not 0. Call it on the event loop. */
+uint64_t tn__backup_cluster_tag(const struct tn_node *node);
 
 /* Can files be made in this directory? It is made if only its own name is missing. After an error
  * `why` has the reason. Errors: those of the files. */

@@ -38,10 +38,26 @@ size_t tn__http_host_length(const char *host)
     return colon != NULL ? (size_t)(colon - host) : strlen(host);
 }
 
-bool tn__http_host_is(const char *host, const char *name)
+bool tn__http_host_is_among(const char *host, const char *list)
 {
     size_t length = tn__http_host_length(host);
-    return length == strlen(name) && same(host, name, length);
+    for (const char *item = list; *item != '\0'; item += strspn(item, ",")) {
+        const char *end = item + strcspn(item, ",");
+        const char *site = strstr(item, "://");
+        site = site != NULL && site < end ? site + 3 : item;
+        if (strcspn(site, ":/,") == length && same(site, host, length)) {
+            return true;
+        }
+        item = end;
+    }
+    return false;
+}
+
+bool tn__http_needs_own_name(const struct tn__http_caller *caller)
+{
+    /* A published port of a container hides that the browser runs on this machine. */
+    bool may_be_page = !caller->is_etcd_post && !caller->is_program;
+    return caller->is_plain && (caller->has_origin || (caller->is_on_loopback && may_be_page));
 }
 
 bool tn__http_host_is_local(const char *host)

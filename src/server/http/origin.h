@@ -29,7 +29,22 @@ size_t tn__http_host_length(const char *host);
  * like "localhost" and those of machines in a hosts file. */
 bool tn__http_host_is_local(const char *host);
 
-/* Is the host, without its port, this name? Capitals and small letters are the same. */
-bool tn__http_host_is(const char *host, const char *name);
+/* Is the host, without its port, a name of this comma-separated list? An item is a name,
+ * "NAME:PORT" or a URL. Capitals and small letters are the same. */
+bool tn__http_host_is_among(const char *host, const char *list);
+
+struct tn__http_caller {
+    bool is_plain; /* with TLS, the browser has checked the name against the certificate */
+    bool has_origin;
+    bool is_on_loopback;
+    /* A POST to etcd's API. A browser sends Origin with each POST. So without it, Host may be
+     * whatever a proxy has passed on. */
+    bool is_etcd_post;
+    /* It has the header Sec-Tenure-Client. No web page can send a header that begins with Sec-. */
+    bool is_program;
+};
+
+/* If a site could have the request's Host for its name, must that be a name of this server? */
+bool tn__http_needs_own_name(const struct tn__http_caller *caller);
 
 #endif

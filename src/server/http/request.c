@@ -64,6 +64,7 @@ static uint8_t field_of(const struct tn__http_request *request)
         [TN__HTTP_FIELD_HOST] = "host",
         [TN__HTTP_FIELD_ORIGIN] = "origin",
         [TN__HTTP_FIELD_REQUESTED_WITH] = "x-requested-with",
+        [TN__HTTP_FIELD_CLIENT] = "sec-tenure-client",
         [TN__HTTP_FIELD_AUTHORIZATION] = "authorization",
         [TN__HTTP_FIELD_TOKEN] = "grpc-metadata-token",
         [TN__HTTP_FIELD_TIMEOUT] = "grpc-timeout",

@@ -49,6 +49,7 @@ enum tn__http_field {
     TN__HTTP_FIELD_HOST,
     TN__HTTP_FIELD_ORIGIN,
     TN__HTTP_FIELD_REQUESTED_WITH, /* only whether it is given: see origin.h */
+    TN__HTTP_FIELD_CLIENT,         /* "Sec-Tenure-Client", the same */
     TN__HTTP_FIELD_AUTHORIZATION,
     TN__HTTP_FIELD_TOKEN,   /* "Grpc-Metadata-Token", for clients of etcd's API */
     TN__HTTP_FIELD_TIMEOUT, /* "Grpc-Timeout", the same */

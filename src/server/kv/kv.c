@@ -143,8 +143,7 @@ enum tn__etcd_error tn__kv_run_floor(const struct tn__kv_run *run)
 
 enum tn__etcd_error tn__kv_run_raise(const struct tn__kv_run *run)
 {
-    /* Earlier releases have refused the command under this alarm, and a replay must do the same. A
-     * survivor raises its feature level before it proposes the command. */
+    /* Earlier releases have refused the command under this alarm, and a replay must do the same. */
     if (run->kv->store->command.level < TN_FEATURE_REVISION_FLOOR &&
         tn__kv_is_raised(run->kv->store, TN_ETCD_ALARM_CORRUPT)) {
         return TN_ETCD_ERROR_CORRUPT;

@@ -85,7 +85,7 @@ enum tn__kv_command {
     TN_KV_LEASE_GRANT = 5, /* id 0 is chosen before it is proposed */
     TN_KV_LEASE_REVOKE = 6,
     TN_KV_LEASE_RENEW = 7,  /* tn__kv_renewals: the leases of many clients in one command */
-    TN_KV_LEASE_EXPIRE = 8, /* made by tn__kv_expired(); void from TN_FEATURE_HELD_RENEWALS on */
+    TN_KV_LEASE_EXPIRE = 8, /* only in old logs; void from TN_FEATURE_HELD_RENEWALS on */
     TN_KV_ALARM = 9,
     TN_KV_AUTH_ENABLE = 10, /* tn__kv_enabling */
     TN_KV_AUTH_DISABLE = 11,
@@ -412,6 +412,10 @@ enum tn__etcd_error tn__kv_may_administer(const struct tn__kv *kv,
 
 bool tn__kv_has_users(const struct tn__kv *kv);
 
+/* It rises with each change of users, roles or authentication, and is odd while that is on. The
+ * thread that executes commands needs no lock for it. */
+uint64_t tn__kv_auth_version(const struct tn__kv *kv);
+
 /* Another number after each change of what clients may do. */
 uint32_t tn__kv_rights(const struct tn__kv *kv);
 
@@ -424,9 +428,8 @@ struct tn__kv_login {
                                             no password */
     bool is_known;                       /* there is such a user */
     uint64_t since; /* the password was set by this change of users and roles: unique */
-    bool has_secret;
     uint8_t secret[TN_KV_SECRET_BYTES]; /* equal at all members: see kv_secret.h */
-    uint64_t secret_tag;                /* 0: none */
+    uint64_t secret_tag;                /* 0: the secret signs and checks no token */
 };
 
 /* False: authentication is off. */
@@ -452,18 +455,8 @@ enum tn__etcd_error tn__kv_role_list(const struct tn__kv *kv, const struct tn__k
 
 /* ---- Leases: with the lock ------------------------------------------------------------------- */
 
-/* A lease ends so much late. Below TN_FEATURE_HELD_RENEWALS, a renewal that follows another one
- * within that time needs no command. */
+/* A lease ends so much late. */
 #define TN_KV_GRACE_NS (250 * TN_MILLISECOND)
-
-/* A renewal that this member has proposed at `asked_at` was executed. No member does that earlier,
- * so none ends the lease before asked_at + its TTL + TN_KV_GRACE_NS. */
-void tn__kv_note_renewal(struct tn__kv *kv, int64_t id, tn_time asked_at);
-
-/* Renew leases again without a command. `renewed` gets an item for each. False: this needs a
- * command. It counts only if this member has the latest state. */
-bool tn__kv_renew_again(const struct tn__kv *kv, const struct tn__kv_renewals *leases,
-                        struct tn__etcd_lease_keep_alive_response *renewed);
 
 /* Y1, Y2: set the age to 0. Returns the TTL; 0: there is no such lease. */
 int64_t tn__kv_touch(struct tn__kv *kv, int64_t id);
@@ -492,8 +485,7 @@ int64_t tn__kv_seconds_left(const struct tn__kv *kv, int64_t id);
 /* The leases that had expired at `as_of` on this member's clock, as a command of up to
  * `leases_max`. Returns how many; 0: `bytes` has nothing. `*due` gets the time when the next one
  * may expire. A lease is named again until the command is executed: call this again when that is
- * done. `version`: of this member as the leader, which marks the leases; 0: below
- * TN_FEATURE_HELD_RENEWALS. */
+ * done. `version`: of this member as the leader, so not 0. It marks the leases. */
 uint32_t tn__kv_expired(struct tn__kv *kv, uint64_t version, tn_time as_of, uint32_t leases_max,
                         struct tn__buffer *bytes, tn_time *due);
 

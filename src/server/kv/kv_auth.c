@@ -326,7 +326,6 @@ bool tn__kv_login(const struct tn__kv *kv, struct tn__span user, struct tn__kv_l
         return false;
     }
     if (state->secret.count == sizeof(login->secret)) {
-        login->has_secret = true;
         login->secret_tag = state->secret_tag;
         memcpy(login->secret, state->secret.at, sizeof(login->secret));
     }
@@ -338,6 +337,12 @@ bool tn__kv_login(const struct tn__kv *kv, struct tn__span user, struct tn__kv_l
         }
     }
     return true;
+}
+
+uint64_t tn__kv_auth_version(const struct tn__kv *kv)
+{
+    const struct tn__kv_auth_state *state = &kv->store->auth.state;
+    return 2 * (uint64_t)state->changes + state->enabled;
 }
 
 bool tn__kv_has_users(const struct tn__kv *kv)

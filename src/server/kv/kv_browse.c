@@ -14,6 +14,12 @@
 /* A response ends early when its keys add up to this size. One key can be longer than that. */
 #define BROWSED_BYTES_MAX ((size_t)1 << 20)
 
+/* A listing by size makes about this many probes more than its large entries need. */
+#define SPARE_PROBES 2048U
+
+/* A key below this part of its subfolder is small. Many such keys would displace the folders. */
+#define KEY_PART 10U
+
 /* ---- Sizes ----------------------------------------------------------------------------------- */
 
 struct sized_entry {
@@ -22,6 +28,8 @@ struct sized_entry {
     uint64_t end;
     /* Like `begin`, but on the scale that includes history and deleted keys. */
     uint64_t total_before;
+    const struct sized_entry *parent; /* in a listing by size, the folder that has this entry */
+    bool is_due;                      /* it is listed even if `limit` entries are larger */
 };
 
 struct sizing {
@@ -33,6 +41,9 @@ struct sizing {
     uint64_t stride; /* for a listing by size: the total divided by `limit` */
     struct tn__etcd_sizes_response *response;
     size_t paths_bytes; /* total length of the paths in the response */
+    /* For a listing by size: the entries of all depths that it will have, the largest first. */
+    TN__ETCD_LIST(const struct sized_entry *) ranked;
+    uint64_t spare_probes;
 };
 
 static struct tn__etcd_size size_of_sum(struct tn__span path, struct tn__kv_sum sum)
@@ -79,92 +90,143 @@ static struct sized_entry probe_entry(const struct sizing *sizing, size_t path_b
         tn__arena_clear(&scratch);
     }
     uint64_t begin = before.weight.bytes[sizing->scale];
-    struct sized_entry entry = {size_of_sum(path, sum), begin,
-                                begin + sum.weight.bytes[sizing->scale],
-                                before.weight.bytes[TN_KV_TOTAL]};
+    struct sized_entry entry = {.size = size_of_sum(path, sum),
+                                .begin = begin,
+                                .end = begin + sum.weight.bytes[sizing->scale],
+                                .total_before = before.weight.bytes[TN_KV_TOTAL]};
+    entry.size.is_key = delimiter == NULL;
     tn_assert(entry.begin <= offset && offset < entry.end);
     return entry;
 }
 
-/* Append an entry to the response. Its path is the longest one that contains all its keys. */
-static struct tn__etcd_size *list_entry(struct sizing *sizing, const struct sized_entry *entry)
+/* Give an entry the longest path that contains all its keys. */
+static void name_entry(const struct sizing *sizing, struct sized_entry *entry)
 {
     const struct tn__kv_readable *readable = &sizing->readable;
     const struct tn__kv_key *first = tn__kv_readable_at(readable, TN_KV_TOTAL, entry->total_before);
     const struct tn__kv_key *last = tn__kv_readable_at(
         readable, TN_KV_TOTAL, entry->total_before + entry->size.total_bytes - 1);
-    struct tn__etcd_size *size = &sizing->response->entries.at[sizing->response->entries.count++];
-    *size = entry->size;
+    struct tn__etcd_size *size = &entry->size;
     size->is_key = first == last;
     size->path =
         size->is_key ? tn__kv_key_span(first) : common_folder(first, last, sizing->delimiter);
     size->mod_revision = size->is_key ? first->last->mod_revision : 0;
-    sizing->paths_bytes += size->path.count;
-    return size;
+}
+
+static void list_entry(struct sizing *sizing, const struct sized_entry *entry)
+{
+    sizing->response->entries.at[sizing->response->entries.count++] = entry->size;
+    sizing->paths_bytes += entry->size.path.count;
 }
 
 static void list_by_name(struct sizing *sizing, const struct sized_entry *folder)
 {
     for (uint64_t offset = folder->begin; offset < folder->end;) {
-        const struct sized_entry entry = probe_entry(sizing, folder->size.path.count, offset);
+        struct sized_entry entry = probe_entry(sizing, folder->size.path.count, offset);
         if (sizing->response->entries.count == sizing->limit ||
             sizing->paths_bytes > BROWSED_BYTES_MAX) {
             sizing->response->next = entry.size.path;
             return;
         }
-        (void)list_entry(sizing, &entry);
+        name_entry(sizing, &entry);
+        list_entry(sizing, &entry);
         offset = entry.end;
     }
 }
 
-/* Probe with a stride, and keep the entries of at least `least` bytes, the largest first. Returns
- * their number, or more than `capacity` if there are more. */
-static size_t find_large(const struct sizing *sizing, const struct sized_entry *folder,
-                         uint64_t stride, uint64_t least, struct sized_entry *found,
-                         size_t capacity)
+/* Insert an entry into the ranking. Only entries that are due stay after its first `limit`. A
+ * folder is larger than its parts, so it ranks before them, and stays as long as they do. */
+static void rank_entry(struct sizing *sizing, const struct sized_entry *entry)
 {
-    size_t count = 0;
-    for (uint64_t offset = folder->begin; offset < folder->end;) {
-        const struct sized_entry entry = probe_entry(sizing, folder->size.path.count, offset);
-        offset = tn__larger(entry.end, offset + stride);
-        if (entry.size.total_bytes < least) {
-            continue;
-        }
-        if (count == capacity) {
-            return count + 1;
-        }
-        size_t at = count++;
-        for (; at > 0 && found[at - 1].size.total_bytes < entry.size.total_bytes; at--) {
-            found[at] = found[at - 1];
-        }
-        found[at] = entry;
+    const struct sized_entry **ranked = sizing->ranked.at;
+    size_t at = sizing->ranked.count;
+    while (at > 0 && ranked[at - 1]->size.total_bytes < entry->size.total_bytes) {
+        at -= 1;
+    }
+    if (at >= sizing->limit && !entry->is_due) {
+        return;
+    }
+    struct sized_entry *kept = tn__kv_take(sizing->arena, sizeof(*kept));
+    *kept = *entry;
+    name_entry(sizing, kept);
+    size_t end = sizing->limit - 1; /* the entry that is overwritten */
+    if (sizing->ranked.count <= end || at > end || ranked[end]->is_due) {
+        end = sizing->ranked.count++;
+    }
+    for (; end > at; end--) {
+        ranked[end] = ranked[end - 1];
+    }
+    ranked[at] = kept;
+}
+
+/* The number of entries in a folder, or `most` + 1 if there are more. */
+static uint64_t count_parts(const struct sizing *sizing, const struct sized_entry *folder,
+                            uint64_t most)
+{
+    uint64_t count = 0;
+    for (uint64_t offset = folder->begin; offset < folder->end && count <= most; count++) {
+        offset = probe_entry(sizing, folder->size.path.count, offset).end;
     }
     return count;
 }
 
-static void list_by_size(struct sizing *sizing, const struct sized_entry *folder, uint32_t depth)
+/* Rank the entries of a folder. If it has too many to probe each, a stride finds the large ones.
+ * The small ones that it hits are dropped, as it may have skipped larger ones. `stride` 0: choose
+ * one. Otherwise each entry that is hit is ranked, as an example. */
+static void rank_parts(struct sizing *sizing, const struct sized_entry *folder, uint64_t stride)
 {
-    size_t capacity = depth == 0 ? sizing->limit : folder->size.total_bytes / sizing->stride;
-    struct sized_entry *found = tn__kv_take(sizing->arena, capacity * sizeof(*found));
-    size_t count = depth == 0 ? find_large(sizing, folder, 1, 1, found, capacity) : SIZE_MAX;
-    if (count > capacity) {
-        count = find_large(sizing, folder, sizing->stride, sizing->stride, found, capacity);
-    }
-    if (count == 0 && depth == 0 && capacity > 0) {
-        uint64_t samples = tn__smaller(capacity, TN_KV_SIZES_SAMPLES);
-        count =
-            find_large(sizing, folder, (folder->end + samples - 1) / samples, 1, found, capacity);
-    }
-    tn_assert(count <= capacity);
-    for (size_t i = 0; i < count && sizing->paths_bytes <= BROWSED_BYTES_MAX; i++) {
-        struct tn__etcd_size *size = list_entry(sizing, &found[i]);
-        size->depth = depth;
-        found[i].size.path = size->path;
-        if (!size->is_key && size->total_bytes > sizing->stride &&
-            depth + 1 < TN_KV_SIZES_DEPTH_MAX) {
-            list_by_size(sizing, &found[i], depth + 1);
+    bool is_top = folder->parent == NULL;
+    uint64_t most = tn__larger(sizing->spare_probes / 4, 1);
+    uint64_t count = count_parts(sizing, folder, most);
+    uint64_t least = count <= most || stride != 0
+                         ? 1
+                         : tn__smaller(sizing->stride, folder->size.total_bytes / most + 1);
+    sizing->spare_probes -= tn__smaller(sizing->spare_probes, 2 * count);
+    for (uint64_t offset = folder->begin; offset < folder->end;) {
+        struct sized_entry entry = probe_entry(sizing, folder->size.path.count, offset);
+        offset = tn__larger(entry.end, offset + tn__larger(least, stride));
+        entry.parent = folder;
+        entry.size.depth = is_top ? 0 : folder->size.depth + 1;
+        entry.is_due =
+            entry.size.total_bytes >= sizing->stride || (is_top && count <= sizing->limit);
+        bool competes = is_top || !entry.size.is_key ||
+                        entry.size.total_bytes * KEY_PART >= folder->size.total_bytes;
+        if (entry.is_due || (competes && entry.size.total_bytes >= least)) {
+            rank_entry(sizing, &entry);
         }
     }
+}
+
+/* List the ranked entries of a folder, each followed by its own. They rank from `first` on. */
+static void list_ranked(struct sizing *sizing, const struct sized_entry *folder, size_t first)
+{
+    for (size_t i = first; i < sizing->ranked.count && sizing->paths_bytes <= BROWSED_BYTES_MAX;
+         i++) {
+        if (sizing->ranked.at[i]->parent == folder) {
+            list_entry(sizing, sizing->ranked.at[i]);
+            list_ranked(sizing, sizing->ranked.at[i], i + 1);
+        }
+    }
+}
+
+static void list_by_size(struct sizing *sizing, const struct sized_entry *all)
+{
+    _Static_assert(SPARE_PROBES / 4 >= TN_KV_SIZES_LIMIT_MAX, "the top level is counted in full");
+    sizing->spare_probes = SPARE_PROBES;
+    sizing->ranked.at = tn__kv_take(sizing->arena, (size_t)sizing->limit * TN_KV_SIZES_DEPTH_MAX *
+                                                       sizeof(const struct sized_entry *));
+    rank_parts(sizing, all, 0);
+    if (sizing->ranked.count == 0) {
+        rank_parts(sizing, all, all->end / TN_KV_SIZES_SAMPLES + 1);
+    }
+    for (size_t i = 0; i < sizing->ranked.count; i++) {
+        const struct sized_entry *entry = sizing->ranked.at[i];
+        if (!entry->size.is_key && entry->size.depth + 1 < TN_KV_SIZES_DEPTH_MAX &&
+            (i < sizing->limit || entry->size.total_bytes > sizing->stride)) {
+            rank_parts(sizing, entry, 0);
+        }
+    }
+    list_ranked(sizing, all, 0);
 }
 
 enum tn__etcd_error tn__kv_sizes(struct tn__kv *kv, const struct tn__kv_client *client,
@@ -184,8 +246,8 @@ enum tn__etcd_error tn__kv_sizes(struct tn__kv *kv, const struct tn__kv_client *
     if (error != TN_ETCD_ERROR_NONE) {
         return error;
     }
-    const struct sized_entry all = {size_of_sum(request->prefix, sizing.readable.sum), 0,
-                                    sizing.readable.sum.weight.bytes[sizing.scale], 0};
+    const struct sized_entry all = {.size = size_of_sum(request->prefix, sizing.readable.sum),
+                                    .end = sizing.readable.sum.weight.bytes[sizing.scale]};
     response->total = tn__kv_take(arena, sizeof(*response->total));
     *response->total = all.size;
     response->is_partial = !tn__kv_may_read_prefix(kv, client, request->prefix, arena);
@@ -196,7 +258,7 @@ enum tn__etcd_error tn__kv_sizes(struct tn__kv *kv, const struct tn__kv_client *
                                                   sizeof(response->entries.at[0]));
     sizing.stride = (all.end + request->limit - 1) / request->limit;
     if (request->by_size) {
-        list_by_size(&sizing, &all, 0);
+        list_by_size(&sizing, &all);
     } else {
         list_by_name(&sizing, &all);
     }

@@ -19,10 +19,11 @@
  *
  * By name, the response has the first `limit` entries that contain a live key.
  *
- * By size, it has all entries if there are at most `limit`. Otherwise it has those that take at
- * least 1/limit of the total. The largest is first, and each is followed by its own entries that
- * also take at least 1/limit of the total. If no entry is that large, the response has a few evenly
- * spaced entries as examples.
+ * By size, it has the `limit` largest entries of all depths. The largest is first, and each folder
+ * is followed by its own entries. Small keys in subfolders do not compete, nor do the small entries
+ * of a folder with too many to measure. If that leaves none, a few evenly spaced entries are
+ * examples. Beyond `limit`, the response has each entry that takes at least 1/limit of the total,
+ * and all entries of depth 0 if there are at most `limit`.
  *
  * Errors: as tn__kv_may_read(). The request has a limit of at most TN_KV_SIZES_LIMIT_MAX.
  */

@@ -110,29 +110,6 @@ enum tn__etcd_error tn__kv_expire_leases(const struct tn__kv_run *run)
 
 /* ---- Time ------------------------------------------------------------------------------------ */
 
-void tn__kv_note_renewal(struct tn__kv *kv, int64_t id, tn_time asked_at)
-{
-    struct tn__kv_lease *lease = tn__kv_find_lease(kv->store, id);
-    if (lease != NULL) { /* else it was revoked since */
-        lease->asked_at = asked_at;
-    }
-}
-
-bool tn__kv_renew_again(const struct tn__kv *kv, const struct tn__kv_renewals *leases,
-                        struct tn__etcd_lease_keep_alive_response *renewed)
-{
-    tn_time now = now_of(kv);
-    for (size_t i = 0; i < leases->leases.count; i++) {
-        const struct tn__kv_lease *lease = tn__kv_find_lease(kv->store, leases->leases.at[i].id);
-        if (lease == NULL || lease->asked_at == 0 || now - lease->asked_at >= TN_KV_GRACE_NS) {
-            return false;
-        }
-        renewed[i] =
-            (struct tn__etcd_lease_keep_alive_response){.id = lease->id, .ttl = lease->ttl};
-    }
-    return true;
-}
-
 int64_t tn__kv_touch(struct tn__kv *kv, int64_t id)
 {
     struct tn__kv_lease *lease = tn__kv_find_lease(kv->store, id);
@@ -208,10 +185,6 @@ static tn_time end_of_lease(const struct tn__kv_lease *lease)
 uint32_t tn__kv_expired(struct tn__kv *kv, uint64_t version, tn_time as_of, uint32_t leases_max,
                         struct tn__buffer *bytes, tn_time *due)
 {
-    if (version == 0 && kv->store->command.state == TN_KV_PAUSES) {
-        *due = as_of; /* renewals may be waiting in the log, behind the command */
-        return 0;
-    }
     struct tn__arena arena;
     tn__arena_init(&arena, kv->host.memory, SIZE_MAX);
     struct tn__kv_expiries expiries = {0};
@@ -229,8 +202,7 @@ uint32_t tn__kv_expired(struct tn__kv *kv, uint64_t version, tn_time as_of, uint
     }
     *due = lease != NULL ? end_of_lease(lease) : TN_TIME_NEVER;
     if (expiries.leases.count > 0) {
-        tn__kv_command(version != 0 ? TN_KV_LEASE_END : TN_KV_LEASE_EXPIRE, &expiries,
-                       kv->host.memory, bytes);
+        tn__kv_command(TN_KV_LEASE_END, &expiries, kv->host.memory, bytes);
     }
     tn__arena_clear(&arena);
     return (uint32_t)expiries.leases.count;

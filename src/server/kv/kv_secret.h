@@ -5,8 +5,8 @@
  *     any ---------- a restore, TN_KV_RAISE -----> NONE
  *
  * Turning authentication on, an import and a takeover from etcd leave an untagged secret. Backups
- * of releases before TN_FEATURE_NEW_SECRETS have such a one, so it signs and checks tokens only
- * below that level. A *tag* is a one-way hash of the cluster keys of the member that picked the
+ * of releases before TN_FEATURE_NEW_SECRETS have such a one, so it neither signs nor checks
+ * tokens. A *tag* is a one-way hash of the cluster keys of the member that picked the
  * secret. The service decides when to pick one (server/service/etcd_secret.c).
  *
  * No backup or snapshot has the secret or its tag. */

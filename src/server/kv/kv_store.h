@@ -71,7 +71,6 @@ struct tn__kv_lease {
     uint64_t survey;  /* store->surveys_count at that touch */
     uint64_t slot;    /* that has granted or imported it; 0: it was loaded */
     uint64_t mark;    /* the version in which it has proposed the end; 0: none */
-    tn_time asked_at; /* when this member last proposed a renewal that was executed; 0: never */
 };
 
 /* What the quota counts for a lease. It is fixed, so that an upgrade does not fill a store. */

@@ -54,8 +54,6 @@ struct tn__kv_row {
     /* It checks everything first: on an error nothing has changed. */
     enum tn__etcd_error (*run)(const struct tn__kv_run *run);
 
-    uint32_t level;    /* the service refuses the command below this feature level */
-    const char *title; /* with a level: the subject of that refusal, such as "an import" */
     /* The checks of a request that need no state. NULL: there are none. */
     enum tn__etcd_error (*check)(const struct tn__kv_host *host, const void *request);
     /* May a user without the role root have it executed? NULL: never. */

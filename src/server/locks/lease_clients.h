@@ -248,6 +248,11 @@ tn_time tn__lease_clients_told(const struct tn__lease_clients *clients, struct t
 const char *tn__lease_clients_name_of(const struct tn__lease_clients *clients,
                                       struct tn__lock_id lock, uint64_t client, size_t *name_bytes);
 
+/* Does this acquire repeat the request of the name's holder? Only its name, table, `client`,
+ * `request` and `certified` count. */
+bool tn__lease_clients_repeats_holder(struct tn__lease_clients *clients,
+                                      const struct tn__client_acquire *acquire);
+
 /* A notice of the machine. */
 void tn__lease_clients_notice(struct tn__lease_clients *clients, const struct tn_notice *notice,
                               tn_time now, struct tn__lease_clients_output *output);

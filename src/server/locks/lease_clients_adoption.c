@@ -64,7 +64,7 @@ void tn__clients_note_tag(struct tn__clients_turn *turn, struct tn__client *hold
     if (!holder->is_revoked || holder->is_adoptable == was_adoptable) {
         return;
     }
-    if (holder->is_adoptable) { /* the feature level has risen since the operator's request */
+    if (holder->is_adoptable) { /* an attempt from before the operator's request has won */
         tn__clients_request(turn, name, TN_REQUEST_ACQUIRE);
     } else { /* H15 */
         tn__clients_end_at(turn->clients, name->holder, holder->told);
@@ -188,16 +188,11 @@ void tn__clients_fail_adoption(struct tn__clients_turn *turn, uint32_t slot,
  * stays for that time unless its lock has certainly ended (C1). */
 void tn__clients_adoption_refused(struct tn__clients_turn *turn, uint32_t slot, uint8_t reason)
 {
-    struct tn__client *holder = tn__clients_holder(turn->clients, slot);
+    const struct tn__client *holder = tn__clients_holder(turn->clients, slot);
     if (reason == TN__REASON_GONE) {
         tn__clients_fail_adoption(turn, slot, TN__CLIENT_NO_HOLDING);
-    } else if (holder->told <= turn->now &&
-               (reason == TN_REASON_FULL || reason == TN_REASON_CONFIGURATION)) {
-        tn__clients_fail_adoption(
-            turn, slot, reason == TN_REASON_FULL ? TN__CLIENT_FULL : TN__CLIENT_CANNOT_ADOPT);
-    } else if (reason == TN_REASON_CONFIGURATION) {
-        holder->is_adopted =
-            false; /* an heir that lags behind the feature level: the move goes on */
+    } else if (holder->told <= turn->now && reason == TN_REASON_FULL) {
+        tn__clients_fail_adoption(turn, slot, TN__CLIENT_FULL);
     }
 }
 

@@ -144,6 +144,15 @@ static uint32_t find_former(struct tn__lease_clients *clients,
     return former != TN__NO_CLIENT ? former : tn__clients_find_moved(clients, acquire, name);
 }
 
+bool tn__lease_clients_repeats_holder(struct tn__lease_clients *clients,
+                                      const struct tn__client_acquire *acquire)
+{
+    uint32_t name =
+        tn__clients_find_name(clients, acquire->table, acquire->name, acquire->name_bytes);
+    uint32_t former = find_former(clients, acquire, name);
+    return former != TN__NO_CLIENT && former == tn__clients_name(clients, name)->holder;
+}
+
 enum tn__client_verdict tn__clients_repeat(struct tn__lease_clients *clients,
                                            const struct tn__client_acquire *acquire,
                                            struct tn__client_answer *granted,

@@ -143,18 +143,13 @@ void tn__forward_wake_at(struct tn__forward *forward, const struct tn__forward_e
 
 /* ---- Requests -------------------------------------------------------------------------------- */
 
-bool tn__forward_is_on(const struct tn__forward *forward)
-{
-    return tn__forward_cluster(forward).level >= TN_FEATURE_FORWARDING;
-}
-
 void tn__forward_send(struct tn__forward *forward, tn_member_set to,
                       const struct tn__forward_request *request)
 {
     const struct tn__forward_cluster cluster = tn__forward_cluster(forward);
     uint8_t bytes[TN_FORWARD_NOTE_BYTES_MAX];
     struct tn__span note = tn__forward_request_write(bytes, request);
-    for (; to != 0 && cluster.level >= TN_FEATURE_FORWARDING; to &= to - 1) {
+    for (; to != 0; to &= to - 1) {
         TN__FORWARD_HOST(forward, send, cluster.roster->ids[__builtin_ctz(to)], note);
     }
 }
@@ -327,24 +322,16 @@ static enum tn__client_verdict judge_lock_id(const struct tn__forward *forward,
                            now >= forward->former_leases_end;
         return has_expired ? TN__CLIENT_NO_HOLDING : TN__CLIENT_UNREACHABLE;
     }
-    if (tn__roster_is_witness(cluster.roster, (uint32_t)place)) {
-        return TN__CLIENT_NO_HOLDING;
-    }
-    return cluster.level >= TN_FEATURE_FORWARDING ? TN__CLIENT_OK : TN__CLIENT_UNREACHABLE;
+    return tn__roster_is_witness(cluster.roster, (uint32_t)place) ? TN__CLIENT_NO_HOLDING
+                                                                  : TN__CLIENT_OK;
 }
 
 void tn__forward_submit(struct tn__forward *forward, const struct tn__forward_request *request,
                         const struct tn__forward_caller *caller, tn_time now)
 {
     uint8_t operation = request->operation;
-    if (operation == TN_FORWARD_RELEASE_ALL &&
-        tn__forward_cluster(forward).level < TN_FEATURE_ADOPTION &&
-        tn__lock_is_foreign(forward->options.clients, request->lock)) {
-        operation = TN_FORWARD_RELEASE;
-    }
     bool has_id = operation == TN_FORWARD_RENEW || operation == TN_FORWARD_RELEASE;
-    tn_assert(has_id ? tn__lock_is_foreign(forward->options.clients, request->lock)
-                     : operation == TN_FORWARD_RELEASE_ALL || tn__forward_is_on(forward));
+    tn_assert(!has_id || tn__lock_is_foreign(forward->options.clients, request->lock));
     tn_node_id member = has_id ? tn__lock_id_member(request->lock) : 0; /* C12 */
     enum tn__client_verdict verdict =
         has_id ? judge_lock_id(forward, request->lock, now) : TN__CLIENT_OK;
@@ -410,6 +397,7 @@ static void take_forward_report(struct tn__forward *forward, struct tn__forward_
     } else if (reply->is_owner) {
         entry->step = entry->operation;
         entry->version = reply->version; /* C16 */
+        entry->lock = reply->lock;
         entry->member = from;
         entry->awaited = place;
         ask_or_conclude(forward, entry, now);

@@ -21,7 +21,7 @@
  *   C15 An acquire with a request id looks for itself at the other members, once another member is
  *       known to own the name. It waits in the queue here meanwhile, so no grant is delayed. A try
  *       is refused only when that owner has replied. Looking cancels no wait.
- *   C16 An operator's request names the token or the leader's version that it means, and has no
+ *   C16 An operator's request names the lock or the leader's version that it means, and has no
  *       effect under another one.
  *   C17 The owner applies its own rules of access to the client's identity. A witness may only ask
  *       who has a lock, and whether a store is stalled.
@@ -39,7 +39,6 @@
 
 #include <tenure/lease.h>
 
-#include "common/node_base/feature_level.h"
 #include "common/node_base/roster.h"
 #include "node/locks/lease_forward_note.h"
 #include "server/locks/lease_waiters.h"
@@ -53,7 +52,6 @@ struct tn__forward; /* Opaque. */
 struct tn__forward_cluster {
     const struct tn__roster *roster;
     tn_member_set connected; /* by their places in the roster */
-    uint32_t level;
     tn_member_set relayed; /* C18: not connected, but a note reaches them through a third member */
 };
 
@@ -133,12 +131,9 @@ struct tn__forward *tn__forward_init(void *memory, const struct tn__forward_opti
 
 /* ---- At the origin --------------------------------------------------------------------------- */
 
-/* Does the feature level allow forwarding? */
-bool tn__forward_is_on(const struct tn__forward *forward);
-
 /* Begin an operation: RENEW or RELEASE of a lock that is not this member's (tn__lock_is_foreign),
  * RELEASE_ALL of any lock,
- * or, if tn__forward_is_on(), WHO, END or MOVE. `request` has the fields that a client chooses.
+ * WHO, END or MOVE. `request` has the fields that a client chooses.
  * finish() follows once, perhaps within this call. */
 void tn__forward_submit(struct tn__forward *forward, const struct tn__forward_request *request,
                         const struct tn__forward_caller *caller, tn_time now);
@@ -149,9 +144,6 @@ void tn__forward_submit(struct tn__forward *forward, const struct tn__forward_re
 bool tn__forward_defer_end(struct tn__forward *forward, const struct tn__forward_request *request,
                            const struct tn__forward_caller *caller, tn_node_id origin,
                            struct tn__forward_reply *reply, tn_time now);
-
-/* Does the feature level allow QUERY and STALL? */
-bool tn__forward_can_check(const struct tn__forward *forward);
 
 /* Begin QUERY, of a lease in the first table, STALL or STORE. False: there is no capacity.
  * Otherwise finish() follows once, perhaps within this call, with one of these verdicts:

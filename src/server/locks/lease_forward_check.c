@@ -225,16 +225,11 @@ void tn__forward_check_reply(struct tn__forward *forward, struct tn__forward_ent
     }
 }
 
-bool tn__forward_can_check(const struct tn__forward *forward)
-{
-    return tn__forward_cluster(forward).level >= TN_FEATURE_KIND_CHECKS;
-}
-
 bool tn__forward_check_name(struct tn__forward *forward, enum tn__forward_operation operation,
                             struct tn__span name, const struct tn__forward_caller *caller,
                             tn_time now)
 {
-    tn_assert(tn__forward_can_check(forward) && tn__forward_is_check(operation));
+    tn_assert(tn__forward_is_check(operation));
     bool is_query = operation != TN_FORWARD_STALL;
     /* Only a query needs its name again. That of a stall may be too long for an entry. */
     const struct tn__forward_request request = {.operation = (uint8_t)operation,

@@ -72,9 +72,6 @@ void tn__forward_release_reply(struct tn__forward *forward, struct tn__forward_e
 void tn__forward_release_all(struct tn__forward *forward, struct tn__forward_entry *entry,
                              const struct tn__forward_request *request, tn_time now)
 {
-    if (tn__forward_cluster(forward).level < TN_FEATURE_ADOPTION) {
-        entry->awaited = 0; /* the id is this member's, and no other one has the lock */
-    }
     struct tn__forward_request own = *request;
     if (!TN__FORWARD_HOST(forward, identify, &entry->caller, &own.identity) ||
         !tn__forward_ask(forward, entry, now)) {

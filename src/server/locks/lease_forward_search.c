@@ -89,9 +89,8 @@ static void begin_search(struct tn__forward *forward, struct tn__client *client,
         .name = {(const uint8_t *)name->name, name->name_bytes},
         .request_id = {(const uint8_t *)client->request_text, client->request_bytes},
     };
-    struct tn__forward_entry *entry = client->request_bytes > 0 && tn__forward_is_on(forward)
-                                          ? tn__forward_add(forward, &request, &caller, now)
-                                          : NULL;
+    struct tn__forward_entry *entry =
+        client->request_bytes > 0 ? tn__forward_add(forward, &request, &caller, now) : NULL;
     client->search = entry != NULL ? (uint32_t)(entry - forward->entries) + 1 : SEARCH_OVER;
     if (entry != NULL) {
         entry->received = client->received;

@@ -155,6 +155,26 @@ static void serve_gone(struct forward_call *call)
     }
 }
 
+/* C16: what tells one holder from the next if their fencing tokens are 0. It takes the place of a
+ * lock's id in the messages. It is not zero, and names no member. */
+static struct tn__lock_id tenure_without_token(const struct forward_call *call,
+                                               const struct tn_lease_view *lease)
+{
+    struct tn__lease_clients_view view;
+    tn__lease_clients_who(call->clients, lease->table, lease->name, lease->name_bytes, call->now,
+                          &view);
+    return (struct tn__lock_id){.high = view.held ? view.since : lease->epoch, .low = 1};
+}
+
+/* C16: is the operator's request meant for the present owner? A member of 0.9.0 names only the
+ * token. */
+static bool names_present_owner(const struct forward_call *call)
+{
+    const struct tn__forward_request *request = call->request;
+    return call->reply.is_owner && call->reply.version == request->version &&
+           (request->lock.low == 0 || tn__lock_equal(call->reply.lock, request->lock));
+}
+
 /* Fill in whether this member owns the request's name or leads its group, and the version. */
 static void put_ownership(struct forward_call *call)
 {
@@ -174,6 +194,9 @@ static void put_ownership(struct forward_call *call)
     reply->is_owner = view.owned != 0;
     reply->version = view.owned != 0 ? view.token : 0;
     reply->valid_ns = view.owned != 0 ? view.remaining : 0;
+    if (view.owned != 0 && view.token == 0) {
+        reply->lock = tenure_without_token(call, &view);
+    }
 }
 
 static void put_lock_clients(struct forward_call *call)
@@ -209,7 +232,7 @@ static void serve_by_name(struct forward_call *call)
         }
     } else if (request->operation == TN_FORWARD_LEADER) {
         return;
-    } else if (call->reply.is_owner && call->reply.version == request->version) { /* C16 */
+    } else if (names_present_owner(call)) {
         TN__FORWARD_HOST(call->forward, operate, request, &call->reply);
     } else {
         call->reply.verdict = TN__CLIENT_CHANGED;

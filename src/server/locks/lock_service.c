@@ -69,8 +69,9 @@ static void dismiss_lock_client(struct tn__lock_service *service, uint32_t slot,
     tn__lock_service_answer(service, slot, &answer);
 }
 
-/* A client that has lost its access does not learn of a grant. A new lock without a session is
- * released. Any other one ends with the time that its client was told, by any member. */
+/* A client that has lost its access does not learn of a grant. A new lock is released, because a
+ * session knows its id, and could renew it. Any other one ends with the time that its client
+ * was told, by any member. */
 static void answer_acquire(struct tn__lock_service *service, uint32_t slot,
                            struct tn__lock_answer *answer)
 {
@@ -81,11 +82,12 @@ static void answer_acquire(struct tn__lock_service *service, uint32_t slot,
     answer->outcome.member = is_held_here ? service->options.queues.member : terms->node;
     connection->lock = terms->lock; /* it may have moved here, or be another member's (C15) */
     if (terms->kind != TN__CLIENT_GRANTED || host->has_lost_access == NULL ||
-        !host->has_lost_access(service, slot, tn__lock_text(terms->name, terms->name_bytes))) {
+        !host->has_lost_access(service, slot, tn__lock_text(terms->name, terms->name_bytes),
+                               terms->is_new)) {
         tn__lock_service_answer(service, slot, answer);
         return;
     }
-    if (connection->state == TN_CONNECTION_WAITING && terms->is_new) {
+    if (terms->is_new) {
         struct tn__lease_clients_output output;
         connection->lock = (struct tn__lock_id){0};
         (void)tn__lease_clients_release(service->clients, terms->lock, connection->client,

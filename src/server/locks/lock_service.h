@@ -102,9 +102,9 @@ struct tn__lock_host {
     void (*log_answer)(void *context, const struct tn__client_answer *answer);
     void (*log_end)(void *context, const struct tn__forward_request *request);
     /* These two may be NULL. Does the node's own program use this lease? Has the client lost its
-     * right to it while it waited? */
+     * right to it while it waited? `is_new`: the client has not had this lock before. */
     bool (*program_uses)(void *context, uint8_t table, struct tn__span name);
-    bool (*has_lost_access)(void *context, uint32_t slot, struct tn__span name);
+    bool (*has_lost_access)(void *context, uint32_t slot, struct tn__span name, bool is_new);
 };
 
 /* ---- The service ----------------------------------------------------------------------------- */
@@ -153,13 +153,16 @@ void tn__lock_service_check(const struct tn__lock_service *service);
 /* What stands for a client's name or a request's id where they are compared; 0: it is empty. */
 uint64_t tn__lock_key(uint64_t seed, struct tn__span text);
 
-/* WHO: does the report replace the owner that is known so far? `holder_token`: of the known holder,
- * or 0. A displaced owner may report the lock, too, and the adopter has the larger token (H14). */
+/* WHO: does the report replace the owner that is known so far? `holder_token` and `holder_valid_ns`
+ * are the token and the lease time left of the known holder's member, or 0. A displaced owner may
+ * report the lock, too (H14). The adopter has the larger token. Without tokens, its lease ends
+ * later. */
 static inline bool tn__lock_report_wins(const struct tn__forward_reply *report, bool is_certain,
-                                        uint64_t holder_token)
+                                        uint64_t holder_token, tn_time holder_valid_ns)
 {
+    bool has_tokens = report->version != 0 && holder_token != 0;
     return report->is_owner && !is_certain &&
-           (report->version == 0 || report->version >= holder_token);
+           (has_tokens ? report->version >= holder_token : report->valid_ns >= holder_valid_ns);
 }
 
 /* ---- Events ---------------------------------------------------------------------------------- */

@@ -234,7 +234,7 @@ static void serve_lock_operator(struct lock_serving *call)
     call->forwarded.operation = ends ? TN_FORWARD_END : TN_FORWARD_MOVE;
     call->forwarded.identity = service->options.host->identify(service, call->slot);
     call->caller.owner = view.node;
-    if (request->forwards && !view.owned && tn__forward_is_on(service->forward)) {
+    if (request->forwards && !view.owned) {
         pass_request_on(call, call->forwarded.operation);
         return;
     }
@@ -262,7 +262,7 @@ static void serve_lock_reports(struct lock_serving *call)
 {
     struct tn__lock_service *service = call->service;
     const struct tn__forward_cluster cluster = service->options.host->members.cluster(service);
-    uint32_t count = tn__forward_is_on(service->forward) ? call->request->names_count : 0;
+    uint32_t count = call->request->names_count;
     call->connection->pending = count + 1;
     call->connection->missing = ~cluster.connected & ~cluster.roster->witnesses;
     for (; call->caller.item < count; call->caller.item++) {
@@ -277,11 +277,7 @@ static void ask_members_to_check(struct lock_serving *call, enum tn__forward_ope
                                  struct tn__span name)
 {
     struct tn__forward *forward = call->service->forward;
-    if (!tn__forward_can_check(forward)) {
-        /* Below that level a member relies on announcements of the store. */
-        bool is_unused = operation == TN_FORWARD_STORE;
-        answer_at_once(call, TN__CLIENT_FAILED, is_unused ? TN__CLIENT_OK : TN__CLIENT_NOT_OFFERED);
-    } else if (!tn__forward_check_name(forward, operation, name, &call->caller, call->now)) {
+    if (!tn__forward_check_name(forward, operation, name, &call->caller, call->now)) {
         answer_at_once(call, TN__CLIENT_FAILED, TN__CLIENT_CONGESTED);
     }
 }

@@ -23,7 +23,7 @@ const char *tn__lock_error_word(enum tn__client_verdict verdict)
         {"conflict", {TN__CLIENT_CHANGED, TN__CLIENT_NO_PORT}},
         {"unauthorized", {TN__CLIENT_UNAUTHORIZED}},
         {"forbidden", {TN__CLIENT_FORBIDDEN, TN__CLIENT_REVOKED}},
-        {"not_found", {TN__CLIENT_NO_SUCCESSOR, TN__CLIENT_NOT_OFFERED}},
+        {"not_found", {TN__CLIENT_NO_SUCCESSOR}},
         {"reserved", {TN__CLIENT_RESERVED, TN__CLIENT_PROGRAM_USES}},
         {"stopping", {TN__CLIENT_STOPPING}},
     };

@@ -18,10 +18,25 @@
  *   USERS         all lock names                     yes
  *   ROOT_READ     (no requirement)                   yes
  *   CLUSTER       operator actions ("operate")       only if there is no permission file
- *   OPERATE       operator actions                   no
+ *   OPERATE       operator actions                   only if there is no permission file
  *   WRITE         all lock names                     no
- *   LOCK          the name of the requested lock     no
+ *   ACQUIRE, LOCK the name of the requested lock     no
  *   READ, PUBLIC  (no requirement)                   no
+ *
+ * So the requests about a plain lock need:
+ *
+ *   request                  authentication off   on, without a file             with a file
+ *   new lock (ACQUIRE)       nothing              a user who may write its name  its name
+ *   renewal, adoption (LOCK) nothing              nothing                        its name, or any
+ *   release (READ)           nothing              nothing                        nothing
+ *   forced end (OPERATE)     nothing              the role root                  "operate"
+ *
+ * The right to take a lock is enough for its check for the other kind (common/locks/other_kind.h).
+ * So ACQUIRE also allows a search for the name's durable keys. And a user who may write these keys
+ * has ACQUIRE for the brief plain lock of a check.
+ *
+ * Without authentication, no lock waits for the store. So ACQUIRE and OPERATE need a user only if
+ * the member `expects_auth` (server/api/v3/etcd_auth_state.h).
  *
  * With `requires_login`, each right but PUBLIC also needs a user of the store, or a certificate
  * that the permission file lists. While authentication is off, no user can log in. So in that state
@@ -32,8 +47,8 @@
  *  - While authentication is off, they have only the right PUBLIC.
  *  - An entry in the permission file counts as a login only at a node without a store. Elsewhere
  *    deleting a user would not revoke its certificates.
- *  - Without a permission file, OPERATE needs the role root, and a request for a lock needs the
- *    permission to write the key of its name.
+ *  - Without a permission file, a renewal, an adoption and a release need the permission to write
+ *    the key of the lock's name, too.
  *
  * At a member with a store, a derived certificate other than "root" must also count there
  * (server/kv/kv_certificates.h). The service checks that for each right but PUBLIC, and for a
@@ -55,13 +70,21 @@ enum tn__right {
     TN_RIGHT_CLUSTER,        /* change the cluster's membership, or transfer leadership */
     TN_RIGHT_OPERATE,        /* end and hand over locks of other clients */
     TN_RIGHT_WRITE,          /* change keys and their leases */
-    TN_RIGHT_LOCK,           /* acquire and renew a lock */
+    TN_RIGHT_ACQUIRE,        /* get a new lock */
+    TN_RIGHT_LOCK,           /* keep a lock */
     TN_RIGHT_READ,
     TN_RIGHT_PUBLIC, /* health probes, and the calls that a client needs to log in */
 };
 
-/* One client's permissions according to the server's configuration. All zero: no restrictions. */
+static inline bool tn__access_only_reads(enum tn__right right)
+{
+    return right == TN_RIGHT_PUBLIC || right == TN_RIGHT_READ || right == TN_RIGHT_ROOT_READ;
+}
+
+/* One client's permissions, as far as they are known without its user. All zero: it has all. */
 struct tn__access_policy {
+    bool expects_auth;  /* authentication is on, as far as this member knows */
+    bool is_kind_check; /* the request is the acquire of a durable lock's check */
     bool requires_login;
     bool is_strict;  /* the strict rules apply; implies `requires_login` */
     bool is_derived; /* the client has a certificate that is derived from the cluster key */
@@ -104,8 +127,9 @@ enum tn__access_verdict {
 enum tn__access_verdict tn__access_decide(enum tn__right right, struct tn__access_policy policy,
                                           enum tn__access_user user);
 
-/* Do the store's roles decide about locks? Then the caller must know the requested lock's name. */
-bool tn__access_roles_guard_locks(struct tn__access_policy policy);
+/* Must the user be allowed to write the key of the request's lock, if it has one? Then the caller
+ * must know that name. */
+bool tn__access_needs_lock_key(enum tn__right right, struct tn__access_policy policy);
 
 /* Does the certificate name the user of etcd's JSON API, too? In etcd it does so only for gRPC. */
 bool tn__access_takes_user_in_json(struct tn__access_policy policy);

@@ -241,10 +241,15 @@ static void record_slow_call(struct tn__etcd_call *call, tn_time took)
 
 void tn__etcd_account_end(struct tn__etcd_call *call, tn_time took)
 {
-    if (!is_accounted(call->route)) {
+    bool is_of_page = call->account.is_of_page;
+    if (!is_accounted(call->route) || (is_of_page && call->route->serve == tn__etcd_search)) {
         return;
     }
     charge_call(call);
+    /* The page polls during an outage. Afterwards it would warn of its own requests. */
+    if (is_of_page && tn__access_only_reads(call->route->right)) {
+        return;
+    }
     if (is_timed(call->route)) {
         tn__etcd_note_timeout(call, took);
     }

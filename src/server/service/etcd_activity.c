@@ -7,7 +7,7 @@
  * that are missing in it. Peers send their reports unfiltered. The member that was called checks
  * the user's rights.
  *
- * Both messages are sent from feature level TN_FEATURE_ACTIVITY on:
+ * The two messages:
  *
  *   offset  bytes  field
  *        0      8  TN_ACTIVITY_QUERY or TN_ACTIVITY_REPORT
@@ -18,7 +18,6 @@
 
 #include "common/base/assert.h"
 #include "common/base/bytes.h"
-#include "common/node_base/feature_level.h"
 #include "common/base/numbers.h"
 #include "server/etcd/protobuf.h"
 #include "server/kv/kv_browse.h"
@@ -141,7 +140,7 @@ static void query_members(struct tn__service *service, struct report_gathering *
     tn__put_u64(query + 8, gathering->id);
     tn__put_u64(query + ACTIVITY_HEAD_BYTES, minutes);
     tn_member_set full = tn__roster_members(view.roster) & ~view.roster->witnesses;
-    for (; full != 0 && view.level >= TN_FEATURE_ACTIVITY; full &= full - 1) {
+    for (; full != 0; full &= full - 1) {
         uint32_t place = (uint32_t)__builtin_ctz(full);
         tn_node_id member = view.roster->ids[place];
         struct tn__service_contact contact;

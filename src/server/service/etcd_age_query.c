@@ -19,7 +19,6 @@
 #include <string.h>
 
 #include "common/base/assert.h"
-#include "common/node_base/feature_level.h"
 #include "common/base/numbers.h"
 
 /*
@@ -85,7 +84,7 @@ static bool is_sure(const struct tn__service *service)
 bool tn__service_is_sure(const struct tn__service *service)
 {
     const struct tn__standing status = tn__etcd_view(service).standing;
-    return status.level < TN_FEATURE_HELD_RENEWALS ||
+    return status.level == 0 || /* the store is not open */
            (is_sure(service) && status.loads == service->renewals.status.loads);
 }
 
@@ -197,18 +196,11 @@ static void finish_age_query(struct tn__service *service)
 /*
  * A new leader starts to ask the voters when each lease was last renewed. Renewals are kept only in
  * memory, so it may have missed some under former leaders (Y7). The replies apply only to leases
- * granted before this term, because former leaders renewed no others. Below
- * TN_FEATURE_HELD_RENEWALS, all renewals are in the log. So a leader whose term began below that
- * feature level has missed none, and skips the query.
+ * granted before this term, because former leaders renewed no others.
  */
 static void begin_to_lead(struct tn__service *service)
 {
-    const struct tn__standing *status = &service->renewals.status;
-    if (status->level == TN_FEATURE_HELD_RENEWALS && status->version <= status->level_slot) {
-        finish_age_query(service);
-        return;
-    }
-    tn__kv_begin_survey(service->kv, status->version);
+    tn__kv_begin_survey(service->kv, service->renewals.status.version);
     enter_age_query_state(service, TN_AGE_QUERY_ASKS_VOTERS);
 }
 
@@ -234,7 +226,9 @@ static bool note_outage(struct tn__service *service, const struct tn__standing *
 /*
  * A leader whose lease is stretched (Q6) stays in office through a pause that would otherwise
  * cause an election. No client could renew meanwhile, so that is an outage, too (Y13). The age
- * query overwrites none of this leader's renewals, because its own ages take part.
+ * query begins anew, since one that is under way lacks the leases of this term. It overwrites none
+ * of this leader's renewals, because its own ages take part. A leader that is not sure of its ages
+ * treats each lease as just renewed (Y7).
  */
 static void note_leader_pause(struct tn__service *service, const struct tn__standing *former)
 {
@@ -242,14 +236,13 @@ static void note_leader_pause(struct tn__service *service, const struct tn__stan
     const struct tn__standing *status = &service->renewals.status;
     tn_time gap_ns = tn__larger(service->options.election_ns, POLL_GAP_NS);
     bool has_stayed = status->version != 0 && status->version == former->version;
-    if (!has_stayed || service->now <= query->polled_at + gap_ns || !is_sure(service)) {
+    if (!has_stayed || service->now <= query->polled_at + gap_ns) {
         return;
     }
     query->outage_at = tn__smaller(query->outage_at, query->polled_at);
-    if (query->state == TN_AGE_QUERY_IDLE) {
-        tn__kv_begin_survey(service->kv, status->committed);
-        enter_age_query_state(service, TN_AGE_QUERY_ASKS_VOTERS);
-    }
+    tn__kv_begin_survey(service->kv, status->committed);
+    enter_age_query_state(service, TN_AGE_QUERY_ASKS_VOTERS);
+    query->gives_up = !is_sure(service);
 }
 
 void tn__etcd_age_query_update(struct tn__service *service, const struct tn__standing *former)
@@ -284,8 +277,8 @@ void tn__etcd_age_query_update(struct tn__service *service, const struct tn__sta
     bool awaits_ages = query->outage_at != TN_TIME_NEVER && status->tenure != 0;
     bool is_current =
         query->has_finished && !awaits_ages && are_same_voters(&query->voters, &status->voters);
-    if (query->state == TN_AGE_QUERY_IDLE && !is_current && /* Y8 */
-        tn__etcd_holds_renewals(service) && !status->is_loading) {
+    bool has_state = status->level != 0 && !status->is_loading;
+    if (query->state == TN_AGE_QUERY_IDLE && !is_current && has_state) { /* Y8 */
         enter_age_query_state(service, TN_AGE_QUERY_CATCHES_UP);
     }
 }

@@ -212,8 +212,7 @@ static void attempt_command(struct tn__etcd_ask *ask)
     ask->state = ask->client == 0 ? TN_ETCD_ASK_REGISTERS : TN_ETCD_ASK_PROPOSES;
     enlist(ask);
     tn_time timeout = tn__etcd_hold(service->options.election_ns);
-    /* A renewal in the log is repeated instead, as the leader may be done (etcd_lease.c). */
-    if (ask != &service->renewals.line.ask && tn__etcd_is_led(service)) {
+    if (tn__etcd_is_led(service)) {
         timeout = service->member.is_busy ? BUSY_ATTEMPT_NS : remaining_time(ask);
         service->member.has_long_attempts = true;
     }

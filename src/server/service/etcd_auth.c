@@ -23,7 +23,7 @@
 static bool matches_login(struct tn__service *service, const struct tn__etcd_token *token,
                           const struct tn__kv_login *login)
 {
-    return token->since == login->since && tn__etcd_may_sign(service, login) &&
+    return token->since == login->since && login->secret_tag != 0 &&
            TN__HOST_WITH(service, accept_token, token, login->secret);
 }
 
@@ -134,12 +134,32 @@ bool tn__etcd_needs_user(const struct tn__etcd_call *call)
            TN_ACCESS_CHECK_USER;
 }
 
-/* The caller holds the store's lock. */
+/* The caller of this function and the next one holds the store's lock. */
+static bool may_write_durable_keys(const struct tn__etcd_call *call)
+{
+    uint8_t from[TN_LOCK_NAME_BYTES_MAX + 1];
+    uint8_t end[TN_LOCK_NAME_BYTES_MAX + 1];
+    size_t count = call->lock_name.count;
+    if (count >= sizeof(from)) {
+        return false;
+    }
+    memcpy(from, call->lock_name.at, count);
+    memcpy(end, call->lock_name.at, count);
+    from[count] = '/';
+    end[count] = '/' + 1;
+    const struct tn__etcd_delete_range_request keys = {.key = {from, count + 1},
+                                                       .range_end = {end, count + 1}};
+    return tn__kv_may_run(call->service->kv, &call->client, TN_KV_DELETE_RANGE, &keys) ==
+           TN_ETCD_ERROR_NONE;
+}
+
 static bool may_write_lock_key(const struct tn__etcd_call *call)
 {
     const struct tn__etcd_put_request put = {.key = call->lock_name};
     return put.key.count == 0 ||
-           tn__kv_may_run(call->service->kv, &call->client, TN_KV_PUT, &put) == TN_ETCD_ERROR_NONE;
+           tn__kv_may_run(call->service->kv, &call->client, TN_KV_PUT, &put) ==
+               TN_ETCD_ERROR_NONE ||
+           (call->policy.is_kind_check && may_write_durable_keys(call));
 }
 
 static enum tn__access_user classify_user(const struct tn__etcd_call *call)
@@ -158,6 +178,15 @@ static enum tn__access_user classify_user(const struct tn__etcd_call *call)
            : !login.is_known                      ? TN_USER_UNKNOWN
            : may_lock                             ? TN_USER_ORDINARY
                                                   : TN_USER_NO_LOCK_KEY;
+}
+
+bool tn__etcd_may_acquire(struct tn__service *service, const struct tn__kv_client *client,
+                          struct tn__access_policy policy, struct tn__span name)
+{
+    struct tn__etcd_call call = {.service = service, .client = *client};
+    policy.expects_auth = true; /* the store decides */
+    call.lock_name = tn__access_needs_lock_key(TN_RIGHT_ACQUIRE, policy) ? name : call.lock_name;
+    return tn__access_decide(TN_RIGHT_ACQUIRE, policy, classify_user(&call)) == TN_ACCESS_GRANTED;
 }
 
 bool tn__etcd_needs_certificate(const struct tn__etcd_call *call)
@@ -201,6 +230,7 @@ enum tn__access_verdict tn__etcd_check_access(struct tn__service *service, enum 
         return TN_ACCESS_CHECK_USER;
     }
     struct tn__etcd_call call = {.service = service,
+                                 .policy = policy,
                                  .lock_name = asker->lock_name,
                                  .client.certificate = asker->certificate};
     struct tn__etcd_token token;
@@ -218,6 +248,7 @@ enum tn__access_verdict tn__etcd_check_access(struct tn__service *service, enum 
     }
     enum tn__access_user user = classify_user(&call);
     user = is_stale && user != TN_USER_AUTH_OFF ? TN_USER_STALE : user;
+    user = user == TN_USER_AUTH_OFF && policy.expects_auth ? TN_USER_UNCHECKED : user;
     return check_certificate(&call, tn__access_decide(right, policy, user));
 }
 
@@ -298,7 +329,7 @@ static void give_token(struct tn__etcd_call *call, bool succeeded, const char *h
      * out by the time which users there are. */
     bool is_right = is_on && succeeded && login.hash[0] != '\0' && login.since == checked->since &&
                     tn__span_compare(tn__span_of(login.hash), tn__span_of(checked->hash)) == 0;
-    if (is_right && !tn__etcd_may_sign(call->service, &login)) {
+    if (is_right && login.secret_tag == 0) {
         tn__etcd_await_secret(call);
         return;
     }

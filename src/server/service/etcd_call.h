@@ -197,6 +197,7 @@ struct tn__etcd_account {
     struct tn__span key;       /* the lowest one that the request names; none: it names none */
     struct tn__span range_end; /* with `key`, a range that has all keys of the request */
     bool includes_end;         /* `range_end` itself is one of them */
+    bool is_of_page;           /* the request has the header of the status page (origin.h) */
     struct tn__phases phases;  /* without ask.spent; the transport adds the time of receiving */
     tn_time sending_since;     /* when output was written that the client has not taken; 0: none */
 };
@@ -378,10 +379,15 @@ struct tn__etcd_asker {
 };
 
 /* Decide by this member's state whether the client has the right. TN_ACCESS_CHECK_USER: the store
- * is not open. */
+ * is not open, or has yet to turn authentication on. */
 enum tn__access_verdict tn__etcd_check_access(struct tn__service *service, enum tn__right right,
                                               struct tn__access_policy policy,
                                               const struct tn__etcd_asker *asker);
+
+/* May the client get the plain lock `name`, by this member's state? The store is open, and the
+ * caller does not hold its lock. */
+bool tn__etcd_may_acquire(struct tn__service *service, const struct tn__kv_client *client,
+                          struct tn__access_policy policy, struct tn__span name);
 
 /* Return the name of the token's user, by this member's state. It points into `token`. The name is
  * empty if the token is not valid, or if the store is not open. */

@@ -15,7 +15,6 @@
 
 #include "common/base/address_text.h"
 #include "common/base/assert.h"
-#include "common/node_base/feature_level.h"
 
 #define CODE_FAILED_PRECONDITION 9U
 #define CODE_UNIMPLEMENTED 12U
@@ -37,14 +36,6 @@ struct tn__span tn__etcd_join(struct tn__etcd_call *call, const char *before, co
     tn__text_init(&written, joined, size);
     tn__text_add(&written, "%s%s", before, text);
     return tn__span_of(joined);
-}
-
-/* Is the feature level (cluster version) high enough for membership RPCs to work as in etcd, and
- * reply only when the change is complete? If not, MemberUpdate and MemberPromote change nothing,
- * and MemberRemove may reply earlier. */
-static bool takes_orders(const struct tn__etcd_call *call)
-{
-    return tn__etcd_view(call->service).level >= TN_FEATURE_MEMBER_ORDERS;
 }
 
 /* Set one peer URL for each of the comma-separated addresses. The member list stores no URL
@@ -105,16 +96,15 @@ struct members {
 
 /* Append the member with index `place` to the list. A member that is being removed is listed until
  * it can be stopped. The caller holds the store's lock. */
-static void list_member(struct tn__etcd_call *call, uint32_t place, bool lists_leavers,
-                        struct members *members)
+static void list_member(struct tn__etcd_call *call, uint32_t place, struct members *members)
 {
     const struct tn__roster *roster = tn__etcd_view(call->service).roster;
     struct tn__etcd_member *member = &members->list[members->count];
     struct tn__service_contact contact;
     TN__HOST_WITH(call->service, contact, place, &contact);
     members->has_tls = contact.has_tls;
-    if (contact.has_left || ((roster->leaving >> place & 1U) != 0 &&
-                             (!lists_leavers || tn__roster_is_replaced(roster, place)))) {
+    if (contact.has_left ||
+        ((roster->leaving >> place & 1U) != 0 && tn__roster_is_replaced(roster, place))) {
         return;
     }
     members->places[members->count] = (int32_t)place;
@@ -145,14 +135,13 @@ static void list_members(struct tn__etcd_call *call, struct members *members)
 {
     const struct tn__roster *roster = tn__etcd_view(call->service).roster;
     struct tn__kv_reservation seats[TN_MEMBERS_MAX];
-    bool lists_leavers = takes_orders(call);
     memset(members, 0, sizeof(*members));
     tn__etcd_lock(call->service);
     tn__etcd_header(call->service, &members->header);
     members->header.revision = 0;
     for (uint32_t i = 0; i < roster->count; i++) {
         if (roster->ids[i] != 0) {
-            list_member(call, i, lists_leavers, members);
+            list_member(call, i, members);
         }
     }
     uint32_t seats_count = tn__kv_reserved(call->service->kv, seats);
@@ -318,16 +307,6 @@ static bool take_urls(struct tn__etcd_call *call, const struct tn__span *urls, s
         tn__etcd_fail(call, TN_ETCD_ERROR_INVALID_URLS);
         return false;
     }
-    char *comma = strchr(addresses, ',');
-    if (comma != NULL && tn__etcd_view(call->service).level < TN_FEATURE_ADDRESS_LISTS) {
-        char line[TN_ADDRESS_BYTES_MAX + 80];
-        struct tn__text text;
-        *comma = '\0';
-        tn__text_init(&text, line, sizeof(line));
-        tn__text_add(&text, "below feature level %u a member has one address: %s is used, not %s",
-                     TN_FEATURE_ADDRESS_LISTS, addresses, comma + 1);
-        TN__HOST_WITH(call->service, log, true, line);
-    }
     seat->address = tn__etcd_join(call, "", addresses);
     if (seat->address.at == NULL) {
         tn__etcd_fail(call, TN_ETCD_ERROR_TOO_LARGE);
@@ -483,7 +462,7 @@ static void begin_order(struct tn__etcd_call *call, struct order *order, enum tn
     static const struct tn__etcd_family family = {.end = cancel_change};
     order->call = call;
     order->change.order.kind = kind;
-    order->change.is_strict = takes_orders(call);
+    order->change.is_strict = true;
     order->change.deadline = call->begun_at + TN_ETCD_CHANGE_NS;
     order->change.report = report_change;
     call->family = &family;
@@ -512,9 +491,7 @@ void tn__etcd_member_remove(struct tn__etcd_call *call)
     }
 }
 
-/* MemberUpdate: change a member's peer addresses. At feature level (cluster version) 1, the call
- * only validates the request. At that level an address changes only when the member starts and
- * announces a new one. */
+/* MemberUpdate: change a member's peer addresses. */
 void tn__etcd_member_update(struct tn__etcd_call *call)
 {
     const struct tn__etcd_member_update_request *request = call->request;
@@ -525,7 +502,7 @@ void tn__etcd_member_update(struct tn__etcd_call *call)
     }
     if (is_taken(call, request->id, seat.address)) {
         refuse_by_list(call, TN_ETCD_ERROR_URLS_EXIST);
-    } else if (!takes_orders(call) || tn__span_compare(seat.address, order->seat.address) == 0) {
+    } else if (tn__span_compare(seat.address, order->seat.address) == 0) {
         answer_members(call);
     } else if (order->place < 0) { /* not joined yet: its id is derived from its address */
         tn__etcd_refuse(call, CODE_FAILED_PRECONDITION,
@@ -536,8 +513,7 @@ void tn__etcd_member_update(struct tn__etcd_call *call)
     }
 }
 
-/* MemberPromote: make a learner a voter. At feature level (cluster version) 1, learners are
- * promoted automatically, so the call only reports whether the learner has caught up. */
+/* MemberPromote: make a learner a voter. */
 void tn__etcd_member_promote(struct tn__etcd_call *call)
 {
     const struct tn__etcd_member_id_request *request = call->request;
@@ -547,9 +523,9 @@ void tn__etcd_member_promote(struct tn__etcd_call *call)
     }
     if (!order->seat.is_learner) {
         tn__etcd_fail(call, TN_ETCD_ERROR_NO_LEARNER);
-    } else if (order->place >= 0 && takes_orders(call)) {
+    } else if (order->place >= 0) {
         begin_order(call, order, TN_ORDER_PROMOTE);
-    } else if (order->place < 0) {
+    } else {
         char line[TN_ADDRESS_BYTES_MAX + 100];
         struct tn__text text;
         tn__text_init(&text, line, sizeof(line));
@@ -559,10 +535,5 @@ void tn__etcd_member_promote(struct tn__etcd_call *call)
                      (int)order->seat.address.count, (const char *)order->seat.address.at);
         TN__HOST_WITH(call->service, log, false, line);
         tn__etcd_fail(call, TN_ETCD_ERROR_LEARNER_BEHIND);
-    } else if (tn__roster_part(tn__etcd_view(call->service).roster, (uint32_t)order->place) !=
-               TN_PART_READY) {
-        tn__etcd_fail(call, TN_ETCD_ERROR_LEARNER_BEHIND);
-    } else {
-        answer_members(call);
     }
 }

@@ -131,18 +131,13 @@ bool tn__etcd_expire(struct tn__service *service, struct tn__etcd_ask *ask)
 {
     tn_time due;
     tn__etcd_look_at_standing(service);
-    bool is_in_memory = tn__etcd_holds_renewals(service);
     uint64_t version = tn__etcd_version_with_ages(service); /* Y3 */
-    bool may_end = is_in_memory ? version != 0
-                                : tn__etcd_leads(service) &&
-                                      service->now >= service->renewals.expiry.not_before;
-    if (!may_end) {
+    if (version == 0) {
         return false;
     }
-    tn_time as_of = is_in_memory ? expiry_horizon(service) : service->now;
-    uint32_t count = tn__kv_expired(service->kv, version, as_of, TN_ETCD_STEP_EXPIRED_LEASES,
-                                    &ask->command, &due);
-    if (is_in_memory && due <= service->now + TN_KV_GRACE_NS) {
+    uint32_t count = tn__kv_expired(service->kv, version, expiry_horizon(service),
+                                    TN_ETCD_STEP_EXPIRED_LEASES, &ask->command, &due);
+    if (due <= service->now + TN_KV_GRACE_NS) {
         /* The next lease to expire is past its TTL. It can expire only after a majority has
          * acknowledged this leader again. */
         check_quorum(service);

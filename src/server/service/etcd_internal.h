@@ -170,9 +170,6 @@ void tn__etcd_await_latest(struct tn__etcd_call *call, enum tn__etcd_state state
  * tn__etcd_answer_session() follows. */
 void tn__etcd_register(struct tn__etcd_call *call);
 
-/* Refuse the call, because the cluster is below the feature level that `title` needs. */
-void tn__etcd_refuse_below_level(struct tn__etcd_call *call, const char *title, uint32_t level);
-
 /* Pass an authenticated call to its handler. */
 void tn__etcd_serve_route(struct tn__etcd_call *call);
 
@@ -289,11 +286,6 @@ void tn__etcd_take_own_notes(struct tn__service *service);
  * leader has changed.
  */
 void tn__etcd_renewals_hasten(struct tn__service *service);
-/*
- * Postpone lease expiry and the timeouts of lease renewals. Called once a second while the store
- * executes a long command.
- */
-void tn__etcd_renewals_wait(struct tn__service *service);
 tn_time tn__etcd_renewals_deadline(const struct tn__service *service);
 void tn__etcd_renewals_timer(struct tn__service *service);
 void tn__etcd_renewals_check(const struct tn__service *service);

@@ -8,19 +8,13 @@
  *                        ^------------------' "later", or no room in the request
  *
  * The request is a note for the leader (etcd_renewals.h). A call that asks for the time that is
- * left goes the same way, so all members tell the same.
- *
- * Below TN_FEATURE_HELD_RENEWALS the request is a command. There a client that renews the same
- * leases again within TN_KV_GRACE_NS is answered from the latest state, without the line. */
+ * left goes the same way, so all members tell the same. */
 #include "server/service/etcd_renewals.h"
 
 #include <string.h>
 
 #include "common/base/assert.h"
 #include "common/base/numbers.h"
-
-/* A call that renews more leases at once always needs a command. */
-#define AGAIN_MAX 16U
 
 /* What a call has asked for, and has no answer for yet. */
 struct wishes {
@@ -87,8 +81,7 @@ static void abandon_renewals(struct tn__etcd_call *call)
     struct tn__buffer *abandoned = &service->renewals.line.abandoned;
     const struct wishes *wishes = wishes_of(call);
     bool is_queued = wishes->before != NULL || service->renewals.line.first == call;
-    for (size_t i = wishes->asked_count;
-         is_queued && tn__etcd_holds_renewals(service) && i < wishes->leases.count; i++) {
+    for (size_t i = wishes->asked_count; is_queued && i < wishes->leases.count; i++) {
         if (abandoned->length == 0) {
             tn__note_begin(abandoned, service->options.memory, TN_NOTE_RENEW,
                            tn__etcd_new_question(service), 0);
@@ -137,25 +130,6 @@ static void gather_wishes(struct tn__service *service)
     }
 }
 
-static void propose_request(struct tn__service *service)
-{
-    struct tn__etcd_line *line = &service->renewals.line;
-    const struct tn__note request = tn__note_of(&line->request);
-    struct tn__kv_renewals command = {.leases.count = request.count};
-    struct tn__arena arena;
-    tn__etcd_arena_init(service, &arena);
-    command.leases.at = tn__arena_take(&arena, request.count * sizeof(command.leases.at[0]));
-    tn_assert(command.leases.at != NULL); /* it is far below the arena's bound */
-    for (uint32_t i = 0; i < request.count; i++) {
-        tn_assert(tn__note_item(&request, i).value == TN_NOTE_WISH_RENEW); /* no level falls */
-        command.leases.at[i].id = tn__note_item(&request, i).lease;
-    }
-    tn__kv_command(TN_KV_LEASE_RENEW, &command, service->options.memory, &line->ask.command);
-    tn__arena_clear(&arena);
-    line->again_at = TN_TIME_NEVER;
-    tn__etcd_propose(&line->ask);
-}
-
 static void send_request(struct tn__service *service)
 {
     struct tn__etcd_line *line = &service->renewals.line;
@@ -173,7 +147,7 @@ static void move_line(struct tn__service *service)
     line->again_at = TN_TIME_NEVER;
     if (has_queued_wishes(line)) {
         gather_wishes(service);
-        (tn__etcd_holds_renewals(service) ? send_request : propose_request)(service);
+        send_request(service);
     }
 }
 
@@ -248,8 +222,7 @@ static void end_request(struct tn__service *service, const struct tn__note *answ
     tn__etcd_unlock(service);
     if (answer == NULL) {
         tn__note_drop(&line->abandoned, service->options.memory);
-    } else if (tn__etcd_holds_renewals(service) &&
-               service->now - line->gathered_at > TN_ETCD_LONG_WAIT_NS) {
+    } else if (service->now - line->gathered_at > TN_ETCD_LONG_WAIT_NS) {
         take_queued_messages(service);
     }
     while (line->first != NULL && wishes_of(line->first)->asked_count > 0) {
@@ -282,7 +255,7 @@ static void end_request(struct tn__service *service, const struct tn__note *answ
 void tn__etcd_take_renewed(struct tn__service *service, const struct tn__note *note)
 {
     struct tn__etcd_line *line = &service->renewals.line;
-    if (line->request.length > 0 && line->ask.state == TN_ETCD_ASK_IDLE) {
+    if (line->request.length > 0) {
         const struct tn__note request = tn__note_of(&line->request);
         bool is_for_it = tn__note_id_equal(request.id, note->id);
         if (is_for_it && note->kind == TN_NOTE_BUSY) {
@@ -293,42 +266,9 @@ void tn__etcd_take_renewed(struct tn__service *service, const struct tn__note *n
     }
 }
 
-/* The command was executed: its result becomes the answer that a leader would give. */
-static void on_renewed(struct tn__etcd_ask *ask, enum tn__etcd_error error)
-{
-    struct tn__service *service = ask->service;
-    struct tn__etcd_line *line = &service->renewals.line;
-    const struct tn__note answer = tn__note_of(&line->request);
-    struct tn__kv_renewed renewed = {0};
-    struct tn__arena arena;
-    if (error == TN_ETCD_ERROR_TIMEOUT && tn__etcd_has_patience(service, line->asked_at)) {
-        tn__etcd_ask_clear(ask); /* Y11: a new command renews at a leader that is done already */
-        propose_request(service);
-        return;
-    }
-    tn__etcd_arena_init(service, &arena);
-    if (error == TN_ETCD_ERROR_NONE) {
-        error = tn__kv_result(TN_KV_LEASE_RENEW, ask->result.bytes.bytes, ask->result.bytes.length,
-                              &arena, &renewed);
-    }
-    tn__etcd_lock(service);
-    for (uint32_t i = 0; error == TN_ETCD_ERROR_NONE && i < answer.count; i++) {
-        tn_assert(i < renewed.leases.count &&
-                  renewed.leases.at[i].id == tn__note_item(&answer, i).lease);
-        tn__kv_note_renewal(service->kv, renewed.leases.at[i].id, ask->begun_at);
-        tn__note_set_value(&line->request, i, (uint64_t)renewed.leases.at[i].ttl);
-    }
-    tn__etcd_look_at_standing(service); /* the command may have brought the level */
-    tn__etcd_unlock(service);
-    tn__arena_clear(&arena);
-    tn__etcd_ask_clear(ask);
-    end_request(service, error == TN_ETCD_ERROR_NONE ? &answer : NULL, error);
-}
-
 void tn__etcd_line_again(struct tn__service *service)
 {
     const struct tn__etcd_line *line = &service->renewals.line;
-    tn_assert(line->ask.state == TN_ETCD_ASK_IDLE);
     if (line->request.length == 0) {
         move_line(service);
     } else if (tn__etcd_has_patience(service, line->asked_at)) {
@@ -337,14 +277,6 @@ void tn__etcd_line_again(struct tn__service *service)
         end_request(service, NULL,
                     tn__etcd_is_led(service) ? TN_ETCD_ERROR_TIMEOUT : TN_ETCD_ERROR_NO_LEADER);
     }
-}
-
-void tn__etcd_line_init(struct tn__service *service)
-{
-    service->renewals.line = (struct tn__etcd_line){
-        .ask = {.service = service, .done = on_renewed},
-        .again_at = TN_TIME_NEVER,
-    };
 }
 
 void tn__etcd_line_check(const struct tn__service *service)
@@ -363,8 +295,7 @@ void tn__etcd_line_check(const struct tn__service *service)
         count -= call->state == TN_ETCD_RENEWS ? 1 : 0;
     }
     tn_assert(count == 0 && line->last == before); /* H3 */
-    tn_assert(line->first == NULL ||
-              (line->again_at == TN_TIME_NEVER) == (line->ask.state != TN_ETCD_ASK_IDLE));
+    tn_assert(line->first == NULL || line->again_at != TN_TIME_NEVER);
 }
 
 /* The call has something new for the line. */
@@ -407,47 +338,6 @@ static bool add_lease(struct tn__etcd_call *call, struct tn__etcd_lease_keep_ali
 
 /* ---- Keeping alive --------------------------------------------------------------------------- */
 
-/* Can all leases of the call be renewed without the line? `renewed` gets their answers. */
-static bool are_recent(struct tn__etcd_call *call, struct tn__etcd_header *header,
-                       struct tn__etcd_lease_keep_alive_response renewed[AGAIN_MAX])
-{
-    struct tn__service *service = call->service;
-    const struct wishes *wishes = wishes_of(call);
-    const struct tn__kv_renewals leases = {{wishes->leases.at, wishes->leases.count}};
-    if (tn__etcd_holds_renewals(service)) {
-        return false;
-    }
-    tn__etcd_lock(service);
-    tn__etcd_look_at_standing(service);
-    tn__etcd_header(service, header);
-    bool are = !tn__etcd_holds_renewals(service) && leases.leases.count <= AGAIN_MAX &&
-               tn__kv_renew_again(service->kv, &leases, renewed);
-    tn__etcd_unlock(service);
-    return are;
-}
-
-/* The store has the latest state. */
-static void renew_again(struct tn__etcd_call *call)
-{
-    struct wishes *wishes = wishes_of(call);
-    struct tn__etcd_header header;
-    struct tn__etcd_lease_keep_alive_response renewed[AGAIN_MAX];
-    size_t count = wishes->leases.count;
-    if (!are_recent(call, &header, renewed)) {
-        ask_line(call);
-        return;
-    }
-    call->service->counters.renewed_again += count;
-    wishes->leases.count = 0;
-    for (size_t i = 0; i < count; i++) {
-        struct tn__etcd_header own = header;
-        renewed[i].header = &own;
-        tn__etcd_result(call, &tn__etcd_lease_keep_alive_response_type, &renewed[i],
-                        wishes->has_all && i + 1 == count);
-    }
-    take_renewals(call);
-}
-
 /* A stream lasts for months, so the call's arena must not keep what reading a message takes. */
 static enum tn__etcd_input next_renewal(struct tn__etcd_call *call,
                                         struct tn__etcd_lease_keep_alive_request *lease)
@@ -466,8 +356,6 @@ static enum tn__etcd_input next_renewal(struct tn__etcd_call *call,
 static void take_renewals(struct tn__etcd_call *call)
 {
     struct wishes *wishes = wishes_of(call);
-    struct tn__etcd_header header;
-    struct tn__etcd_lease_keep_alive_response renewed[AGAIN_MAX];
     struct tn__etcd_lease_keep_alive_request lease;
     enum tn__etcd_input input = TN_ETCD_INPUT_NONE;
     size_t old_count = wishes->leases.count;
@@ -488,8 +376,6 @@ static void take_renewals(struct tn__etcd_call *call)
     } else if ((call->policy.is_strict || tn__etcd_needs_certificate(call)) &&
                !tn__etcd_authorize(call)) {
         /* The stream has ended, so that a revoked client does not keep its durable locks. */
-    } else if (are_recent(call, &header, renewed)) {
-        tn__etcd_latest(call);
     } else {
         ask_line(call);
     }
@@ -497,15 +383,15 @@ static void take_renewals(struct tn__etcd_call *call)
 
 void tn__etcd_lease_keep_alive(struct tn__etcd_call *call)
 {
-    static const struct tn__etcd_family family = {
-        .take_latest = renew_again, .take_messages = take_renewals, .end = abandon_renewals};
+    static const struct tn__etcd_family family = {.take_messages = take_renewals,
+                                                  .end = abandon_renewals};
     begin_wishes(call, &family, TN_NOTE_WISH_RENEW);
     take_renewals(call);
 }
 
 /* ---- Looking --------------------------------------------------------------------------------- */
 
-/* `told`: the leader's answer; NULL: this member's own time counts. */
+/* `told`: the leader's answer; NULL: there is no such lease. */
 static void show_time_to_live(struct tn__etcd_call *call, const uint64_t *told)
 {
     struct tn__etcd_header header;
@@ -539,10 +425,9 @@ static void look_at_time(struct tn__etcd_call *call)
     struct tn__service *service = call->service;
     const struct tn__etcd_lease_time_to_live_request *request = call->request;
     tn__etcd_lock(service);
-    tn__etcd_look_at_standing(service);
     bool is_there = tn__kv_seconds_left(service->kv, request->id) >= 0;
     tn__etcd_unlock(service);
-    if (!is_there || !tn__etcd_holds_renewals(service)) {
+    if (!is_there) {
         show_time_to_live(call, NULL);
     } else if (add_lease(call, (struct tn__etcd_lease_keep_alive_request){request->id})) {
         ask_line(call);

@@ -56,7 +56,7 @@
  * the member is *busy* with a long command: it knows a leader, a command has made progress since
  * the last check, and a slot that was committed then is still not executed.
  */
-#include "server/service/etcd_internal.h"
+#include "server/service/etcd_renewals.h"
 
 #include "common/base/assert.h"
 #include "common/node_base/feature_level.h"
@@ -131,10 +131,11 @@ static void open_for_clients(struct tn__service *service, bool has_majority)
     tn__etcd_renewals_hasten(service);
     TN__HOST(service, report_open);
     tn__etcd_lock(service);
+    tn__etcd_look_at_standing(service);
     bool has_leases = tn__kv_lease_after(service->kv, 0) != 0;
     tn__etcd_unlock(service);
     service->member.ages_until = has_majority && has_leases ? service->now + FIRST_AGE_QUERY_NS : 0;
-    await_age_query(service);
+    tn__etcd_try_opening(service); /* the calls above may have got the ages, and set try_at */
     tn__etcd_wake_leader_waiters(service);
 }
 
@@ -170,11 +171,9 @@ static void open_above_floor(struct tn__service *service, bool has_majority)
             log_raised_revision(service, status.revision);
         }
         open_for_clients(service, has_majority);
-    } else if (view.level < TN_FEATURE_REVISION_FLOOR || view.is_level_rising) {
-        member->try_at = service->now + OPENING_PAUSE_NS;
     } else {
         const struct tn__kv_floor request = {
-            tn__revision_floor(view.roster->ceiling, view.level, status.revision)};
+            tn__revision_floor(view.roster->ceiling, TN_FEATURE_LOW_FLOOR, status.revision)};
         tn__kv_command(TN_KV_RAISE_TO_FLOOR, &request, service->options.memory,
                        &member->ask.command);
         tn__etcd_propose_once(&member->ask, OPENING_NS);
@@ -206,15 +205,6 @@ static void take_catching_up(struct tn__service *service, bool is_latest)
     }
 }
 
-/* A survivor that was still catching up may lack the raises of earlier recoveries. Below the
- * feature level of the floor, it repeats them. */
-static bool has_missed_a_raise(struct tn__service *service)
-{
-    const struct tn__kv_status status = read_store_status(service);
-    return service->member.opening == TN_ETCD_OPENING_RAISES && !status.needs_floor &&
-           status.revision / TN_KV_RAISED < tn__roster_generation(tn__etcd_view(service).roster);
-}
-
 static void on_opening_done(struct tn__etcd_ask *ask, enum tn__etcd_error error)
 {
     struct tn__service *service = ask->service;
@@ -224,8 +214,6 @@ static void on_opening_done(struct tn__etcd_ask *ask, enum tn__etcd_error error)
         /* The store has halted, so it is not opened for clients. */
     } else if (service->member.opening == TN_ETCD_OPENING_READS) {
         take_catching_up(service, error == TN_ETCD_ERROR_NONE);
-    } else if (error == TN_ETCD_ERROR_NONE && has_missed_a_raise(service)) {
-        tn__etcd_try_opening(service);
     } else if (error == TN_ETCD_ERROR_NONE) {
         open_above_floor(service, true);
     } else {
@@ -241,9 +229,6 @@ void tn__etcd_try_opening(struct tn__service *service)
         await_age_query(service);
     } else if (member->opening == TN_ETCD_OPENING_FLOORS) {
         open_above_floor(service, true);
-    } else if (member->opening == TN_ETCD_OPENING_RAISES &&
-               tn__etcd_view(service).is_level_rising) {
-        member->try_at = service->now + OPENING_PAUSE_NS; /* the floor needs that level */
     } else if (member->opening == TN_ETCD_OPENING_RAISES) {
         tn__kv_command(TN_KV_RAISE, &(uint8_t){0}, service->options.memory, &member->ask.command);
         tn__etcd_propose_once(&member->ask, OPENING_NS);
@@ -293,7 +278,7 @@ static void set_busy(struct tn__service *service, bool is_busy)
     bool was_busy = service->member.is_busy;
     service->member.is_busy = is_busy;
     if (is_busy) {
-        tn__etcd_renewals_wait(service);
+        service->renewals.line.asked_at = service->now; /* Y11 */
     } else if (was_busy) {
         /*
          * The slow command has ended. Proposals sent while it ran have a long timeout. Cancel the

@@ -7,13 +7,12 @@
 #include <string.h>
 
 #include "common/base/assert.h"
-#include "common/node_base/feature_level.h"
 #include "common/base/numbers.h"
 
 void tn__etcd_renewals_init(struct tn__service *service)
 {
     service->renewals.rounds_at = TN_TIME_NEVER;
-    tn__etcd_line_init(service);
+    service->renewals.line.again_at = TN_TIME_NEVER;
     tn__etcd_age_query_init(service);
 }
 
@@ -30,11 +29,6 @@ void tn__etcd_renewals_end(struct tn__service *service)
 
 /* ---- Group status ---------------------------------------------------------------------------- */
 
-bool tn__etcd_holds_renewals(const struct tn__service *service)
-{
-    return service->renewals.status.level >= TN_FEATURE_HELD_RENEWALS;
-}
-
 void tn__etcd_look_at_standing(struct tn__service *service)
 {
     struct tn__standing *status = &service->renewals.status;
@@ -45,12 +39,7 @@ void tn__etcd_look_at_standing(struct tn__service *service)
     if (view.owner != 0) {
         service->member.led_at = service->now;
     }
-    /*
-     * The feature level (cluster-wide format version) never falls. It is reported as 0 while the
-     * store's log is not open on this member, so keep the highest level seen.
-     */
-    status->level = (uint32_t)tn__larger(status->level, former.level);
-    if (!tn__etcd_holds_renewals(service) || status->is_loading) {
+    if (status->is_loading) {
         /*
          * Clear the leader term (`version`), so that the renewal code treats this member as a
          * follower.
@@ -99,7 +88,7 @@ tn_node_id tn__etcd_likely_leader(const struct tn__service *service)
 void tn__etcd_send_note(struct tn__service *service, tn_node_id to, const struct tn__buffer *note)
 {
     const struct tn__span bytes = {note->bytes, note->length};
-    tn_assert(service->events_count > 0 && tn__etcd_holds_renewals(service));
+    tn_assert(service->events_count > 0);
     if (to == service->renewals.status.self) {
         tn__note_copy(&service->renewals.own, service->options.memory, bytes);
     } else if (to != 0) {
@@ -119,18 +108,13 @@ void tn__etcd_send_to_voters(struct tn__service *service, tn_member_set but,
     }
 }
 
-/*
- * Send a reply that has only a header. Unlike tn__etcd_send_note(), this function does not assert
- * that the cluster's feature level allows lease renewal messages. This member may not know the new
- * level yet, but the request from member `to` proves that the cluster has reached it.
- */
 void tn__etcd_answer_note(struct tn__service *service, tn_node_id to, enum tn__note_kind kind,
                           struct tn__note_id id)
 {
     struct tn__buffer note = {0};
     tn_assert(to != service->renewals.status.self);
     tn__note_begin(&note, service->options.memory, kind, id, 0);
-    TN__HOST_WITH(service, send, to, (struct tn__span){note.bytes, note.length});
+    tn__etcd_send_note(service, to, &note);
     tn__note_drop(&note, service->options.memory);
 }
 
@@ -195,30 +179,10 @@ void tn__etcd_take_own_notes(struct tn__service *service)
 
 void tn__etcd_renewals_hasten(struct tn__service *service)
 {
-    if (!tn__etcd_holds_renewals(service)) {
-        /*
-         * The cluster still writes lease renewals to the log, so no renewal message needs to be
-         * resent. If the cluster has just switched to in-memory renewals, the periodic check for
-         * expired leases detects that.
-         */
-        return;
-    }
     service->renewals.survey.again_at = service->now;
     if (service->renewals.line.again_at != TN_TIME_NEVER) {
         tn__etcd_line_again(service);
     }
-}
-
-/*
- * Called once a second while the store executes a long command. Lease renewals that go through the
- * log cannot execute until that command ends, so suspend lease expiry. Two seconds cover the second
- * until the next call, in which the command may end, and one more second for clients to retry their
- * renewals.
- */
-void tn__etcd_renewals_wait(struct tn__service *service)
-{
-    service->renewals.line.asked_at = service->now; /* Y11 */
-    service->renewals.expiry.not_before = service->now + 2 * TN_ETCD_TICK_NS;
 }
 
 tn_time tn__etcd_renewals_deadline(const struct tn__service *service)

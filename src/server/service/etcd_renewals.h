@@ -1,6 +1,6 @@
 /*
- * Lease renewals in memory, from feature level TN_FEATURE_HELD_RENEWALS on. A renewal is not
- * written to disk. A majority records it in memory, and each new leader queries a majority for the
+ * Lease renewals in memory. A renewal is not written to disk.
+ * A majority records it in memory, and each new leader queries a majority for the
  * *age* of each lease: the time since its last renewal. renewals.md has the rules Y1 to Y13.
  *
  * Renewing. Each member queues its clients' renewals (the *line*, etcd_lease.c) and sends them to
@@ -26,8 +26,7 @@
  *   H1  Rounds, and an age query to the voters, exist only while this member is the leader.
  *   H2  An age query has a request (`page`) in flight only in the states ASKS_*.
  *   H3  A client's RPC is in the queue if and only if its state is RENEWS. While the queue is not
- *       empty, either its resend timer is set, or its renewals are being proposed to the log. The
- *       log is used only below TN_FEATURE_HELD_RENEWALS.
+ *       empty, its resend timer is set.
  */
 #ifndef TN_SERVICE_ETCD_RENEWALS_H
 #define TN_SERVICE_ETCD_RENEWALS_H
@@ -70,9 +69,6 @@ static inline tn_time tn__etcd_answer_ns(const struct tn__service *service, tn_t
  */
 void tn__etcd_look_at_standing(struct tn__service *service);
 
-/* Are leases renewed in memory, without log entries? It depends on the cached feature level. */
-bool tn__etcd_holds_renewals(const struct tn__service *service);
-
 struct tn__note_id tn__etcd_new_question(struct tn__service *service);
 
 /*
@@ -97,7 +93,6 @@ bool tn__etcd_is_majority(const struct tn__service *service, uint32_t count);
 
 /* ---- etcd_lease.c: without the store's lock -------------------------------------------------- */
 
-void tn__etcd_line_init(struct tn__service *service);
 /* Handle the leader's reply to a batch of lease renewals: a RENEWED or BUSY message. */
 void tn__etcd_take_renewed(struct tn__service *service, const struct tn__note *note);
 /*

@@ -8,22 +8,11 @@
 #include "server/service/etcd_secret.h"
 
 #include "common/base/assert.h"
-#include "common/node_base/feature_level.h"
 #include "server/kv/kv_secret.h"
 
 static uint64_t own_tag(const struct tn__service *service)
 {
     return (service->options.host->key_tag != NULL ? TN__HOST(service, key_tag) : 0) | 1;
-}
-
-static bool picks_secrets(const struct tn__service *service)
-{
-    return tn__etcd_view(service).level >= TN_FEATURE_NEW_SECRETS;
-}
-
-bool tn__etcd_may_sign(const struct tn__service *service, const struct tn__kv_login *login)
-{
-    return login->secret_tag != 0 || (login->has_secret && !picks_secrets(service));
 }
 
 /* The command has no client, so it needs no right. False: there are no random bytes. */
@@ -45,7 +34,7 @@ void tn__etcd_keep_secret(struct tn__service *service, struct tn__buffer *comman
     struct tn__kv_login login;
     tn_assert(service->is_held);
     if (tn__kv_login(service->kv, tn__kv_root, &login) && login.secret_tag != own_tag(service) &&
-        picks_secrets(service) && tn__etcd_leads(service)) {
+        tn__etcd_leads(service)) {
         (void)make_secret_command(service, command); /* else the next pass tries again */
     }
 }
@@ -54,8 +43,7 @@ void tn__etcd_await_secret(struct tn__etcd_call *call)
 {
     tn_assert(call->family->take_response != NULL);
     tn__etcd_ask_clear(&call->ask);
-    enum tn__etcd_error error = picks_secrets(call->service) ? tn__etcd_write_refusal(call->service)
-                                                             : TN_ETCD_ERROR_UNHEALTHY;
+    enum tn__etcd_error error = tn__etcd_write_refusal(call->service);
     if (error != TN_ETCD_ERROR_NONE) {
         tn__etcd_fail(call, error);
     } else if (!make_secret_command(call->service, &call->ask.command)) {

@@ -4,9 +4,6 @@
 
 #include "server/service/etcd_internal.h"
 
-/* May `login->secret` sign and check tokens? */
-bool tn__etcd_may_sign(const struct tn__service *service, const struct tn__kv_login *login);
-
 /* The keeper's task, with the lock: if a new secret is due, `command` gets its proposal. */
 void tn__etcd_keep_secret(struct tn__service *service, struct tn__buffer *command);
 

@@ -12,7 +12,6 @@
 #define CODE_CANCELLED 1U
 #define CODE_UNKNOWN 2U
 #define CODE_DEADLINE_EXCEEDED 4U
-#define CODE_BELOW_LEVEL 12U /* UNIMPLEMENTED */
 
 /* ---- For the families ------------------------------------------------------------------------ */
 
@@ -271,12 +270,7 @@ static void propose_command(struct tn__etcd_call *call, bool is_latest)
     const struct tn__kv *kv = call->service->kv;
     const struct tn__kv_row *row = tn__kv_row_of(call->command);
     tn_assert(is_served(call) && call->ask.command.length == 0);
-    struct tn__kv_client sender = call->client;
-    if (sender.certificate.user.count > 0 &&
-        tn__etcd_view(call->service).level < TN_FEATURE_CERTIFICATES) {
-        sender.certificate = (struct tn__kv_credential){0}; /* only this member checks it */
-    }
-    tn__kv_command_from(&sender, call->service->options.memory, &call->ask.command);
+    tn__kv_command_from(&call->client, call->service->options.memory, &call->ask.command);
     tn__kv_command(call->command, call->request, call->service->options.memory, &call->ask.command);
     size_t length = call->ask.command.length;
     if (length > call->service->options.request_bytes_max) {
@@ -308,7 +302,7 @@ static void propose_command(struct tn__etcd_call *call, bool is_latest)
     }
     call->state = TN_ETCD_PROPOSES;
     if (!status.no_space && !has_room && row->grows != NULL &&
-        row->grows(call->request, tn__etcd_view(call->service).level)) {
+        row->grows(call->request, TN_FEATURE_LEVEL_FLOOR)) {
         raise_no_space(call); /* not every member knows it yet */
     } else if (call->session.client != 0) {
         tn__etcd_propose_in_session(&call->ask, call->session);
@@ -416,23 +410,10 @@ void tn__etcd_register(struct tn__etcd_call *call)
     tn__etcd_propose_in_session(&call->ask, (struct tn__etcd_once){0});
 }
 
-void tn__etcd_refuse_below_level(struct tn__etcd_call *call, const char *title, uint32_t level)
-{
-    char message[128];
-    struct tn__text text;
-    tn__text_init(&text, message, sizeof(message));
-    tn__text_add(&text, "%s needs feature level %u: upgrade all members", title, level);
-    tn__etcd_refuse(call, CODE_BELOW_LEVEL, message);
-}
-
 void tn__etcd_execute(struct tn__etcd_call *call, enum tn__kv_command command)
 {
     const struct tn__kv_row *row = tn__kv_row_of(command);
     tn_assert(row != NULL);
-    if (row->level != 0 && tn__etcd_view(call->service).level < row->level) {
-        tn__etcd_refuse_below_level(call, row->title, row->level);
-        return;
-    }
     enum tn__etcd_error error =
         is_too_early(call) ? TN_ETCD_ERROR_LEARNER
                            : tn__kv_check(call->service->options.kv_host, command, call->request);

@@ -7,13 +7,12 @@
  * user of one cluster (O2). A member keeps nothing about a session.
  *
  * A member that lags may not know the user or the secret yet. So only the latest state refuses. */
-#include "server/service/etcd_secret.h"
+#include "server/service/etcd_internal.h"
 
 #include <string.h>
 
 #include "common/base/assert.h"
 #include "common/base/bytes.h"
-#include "common/node_base/feature_level.h"
 #include "common/node_base/siphash.h"
 
 #define CODE_INVALID_NUMBER 3U /* INVALID_ARGUMENT of gRPC */
@@ -40,17 +39,7 @@ static bool make_session_code(const struct tn__etcd_call *call, uint64_t id, uin
     }
     const uint64_t key[2] = {tn__get_u64(login.secret), tn__get_u64(login.secret + 8)};
     *code = tn__siphash(key, text, length);
-    return !is_on || tn__etcd_may_sign(service, &login);
-}
-
-/* False: the call is refused. */
-static bool require_session_level(struct tn__etcd_call *call)
-{
-    bool has_level = tn__etcd_view(call->service).level >= TN_FEATURE_TAGGED_IDS;
-    if (!has_level) {
-        tn__etcd_refuse_below_level(call, "a session", TN_FEATURE_TAGGED_IDS);
-    }
-    return has_level;
+    return !is_on || login.secret_tag != 0;
 }
 
 /* ---- Opening (O1) ---------------------------------------------------------------------------- */
@@ -78,9 +67,6 @@ static void open_with_latest(struct tn__etcd_call *call)
 void tn__etcd_session_open(struct tn__etcd_call *call)
 {
     static const struct tn__etcd_family catches_up = {.take_latest = open_with_latest};
-    if (!require_session_level(call)) {
-        return;
-    }
     if (check_session_user(call) == TN_ETCD_ERROR_NONE) {
         tn__etcd_register(call);
     } else {
@@ -142,7 +128,7 @@ void tn__etcd_session_txn(struct tn__etcd_call *call)
         tn__etcd_refuse(call, CODE_INVALID_NUMBER, "\"number\" must be 1 or higher");
     } else if (take_session(call)) {
         tn__etcd_txn(call);
-    } else if (require_session_level(call)) {
+    } else {
         call->family = &catches_up;
         tn__etcd_latest(call);
     }

@@ -1,7 +1,7 @@
 /* etcd's Snapshot RPC: streams a backup (server/backup/backup.h), one piece per message.
  *
- * Over gRPC the backup has etcd's snapshot format, once the feature level shows that all members
- * can restore that. The JSON route uses tenure's format, which `tenure backup` expects.
+ * Over gRPC the backup has etcd's snapshot format. The JSON route uses tenure's format, which
+ * `tenure backup` expects.
  *
  * The next piece is made only when the client has taken the previous one. So a slow client needs no
  * buffer, but the store keeps the old state until the client has read it.
@@ -12,7 +12,6 @@
 #include "server/service/etcd_internal.h"
 
 #include "common/base/assert.h"
-#include "common/node_base/feature_level.h"
 
 struct download {
     struct tn__service_backup *backup;
@@ -58,11 +57,10 @@ static void begin_download(struct tn__etcd_call *call)
     if (!tn__etcd_authorize(call)) {
         return;
     }
-    bool is_for_etcd =
-        call->form->is_grpc && tn__etcd_view(call->service).level >= TN_FEATURE_SNAPSHOTS;
     struct download *download = tn__arena_take(&call->arena, sizeof(*download));
     if (download != NULL) {
-        download->backup = TN__HOST_WITH(call->service, begin_backup, &call->arena, is_for_etcd);
+        download->backup =
+            TN__HOST_WITH(call->service, begin_backup, &call->arena, call->form->is_grpc);
     }
     if (download == NULL || download->backup == NULL) {
         tn__etcd_fail(call, TN_ETCD_ERROR_TOO_MANY_REQUESTS);

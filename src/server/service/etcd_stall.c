@@ -224,6 +224,10 @@ static enum tn__etcd_error deny_peer_read(const struct peer_read *read)
         client.user = tn__etcd_user_of_token(service, read->token, &token);
         client.since = token.since;
     }
+    const struct tn__span name = {range->key.at, range->key.count - 1};
+    if (tn__etcd_may_acquire(service, &client, read->request.policy, name)) {
+        return TN_ETCD_ERROR_NONE;
+    }
     tn__etcd_lock(service);
     enum tn__etcd_error denial =
         tn__kv_may_read(service->kv, &client, range->key, range->range_end);

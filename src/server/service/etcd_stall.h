@@ -9,6 +9,7 @@
 #ifndef TN_SERVICE_ETCD_STALL_H
 #define TN_SERVICE_ETCD_STALL_H
 
+#include "server/service/access.h"
 #include "server/service/service.h"
 
 typedef bool tn__key_filter(const char *key, size_t key_bytes, size_t name_bytes, int64_t lease);
@@ -28,9 +29,10 @@ struct tn__key_read {
     struct tn__span name;
     struct tn__span token;          /* of the client's login */
     struct tn__span certified_user; /* counts if there is no token */
+    struct tn__access_policy policy;
     tn__key_filter *filter;
-    /* Not called if the read fails. `denial`: why the client may not read the keys, or NONE. The
-     * texts above are not valid any more. */
+    /* Not called if the read fails. `denial`: why the client may neither take the lock nor read
+     * its keys, or NONE. The texts above are not valid any more. */
     void (*done)(const struct tn__key_read *read, enum tn__etcd_error denial, bool has_key);
     void *context; /* the caller's, as are the next three */
     tn_node_id origin;

@@ -147,6 +147,29 @@ bool tn__service_is_reserved(struct tn__service *service, const char *addresses)
     return count > 0;
 }
 
+/* A newcomer repeats its request within 2 s, and must then find the result of its read. */
+#define RECENT_NS (5 * TN_SECOND)
+
+static void on_recent_read(struct tn__etcd_ask *ask, enum tn__etcd_error error)
+{
+    if (error == TN_ETCD_ERROR_NONE && !tn__etcd_brief_view(ask->service).has_halted) {
+        ask->service->recent_until = ask->begun_at + RECENT_NS;
+    }
+}
+
+bool tn__service_is_recent(struct tn__service *service, tn_time now)
+{
+    struct tn__etcd_ask *ask = &service->recent_read;
+    if (service->is_open && now >= service->recent_until && ask->state == TN_ETCD_ASK_IDLE) {
+        tn__etcd_event_begin(service, now);
+        *ask = (struct tn__etcd_ask){
+            .service = service, .done = on_recent_read, .avoids_read_lease = true};
+        tn__etcd_read_once(ask, RECENT_NS);
+        tn__etcd_event_end(service);
+    }
+    return now < service->recent_until;
+}
+
 /* The reservation is at least a window before the first slot of this member (G2). */
 enum tn__calling tn__service_calling(struct tn__service *service)
 {

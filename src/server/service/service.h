@@ -158,6 +158,9 @@ uint32_t tn__service_announced(struct tn__service *service,
                                struct tn__announced announced[TN_MEMBERS_MAX]);
 /* Has MemberAdd reserved one of these addresses for a member that has not joined yet? */
 bool tn__service_is_reserved(struct tn__service *service, const char *addresses);
+/* Has this member's store executed all that was committed a few seconds ago? If that is not known,
+ * a linearizable read begins, so that a later call knows it. */
+bool tn__service_is_recent(struct tn__service *service, tn_time now);
 /*
  * Is this member, a learner, to become a voter or stay a learner? Its reservation by MemberAdd, if
  * any, decides.

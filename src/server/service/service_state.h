@@ -14,7 +14,6 @@ struct tn__etcd_line {
     struct tn__etcd_call *first; /* the calls of the batch in flight come first */
     struct tn__etcd_call *last;
     struct tn__buffer request;   /* the RENEW message in flight; empty: none */
-    struct tn__etcd_ask ask;     /* used if the renewals go through the log */
     struct tn__buffer abandoned; /* unsent renewals whose clients have gone, as a RENEW message */
     tn_time gathered_at;         /* when the batch in flight was first sent */
     tn_time asked_at;
@@ -75,7 +74,6 @@ struct tn__etcd_expiry {
     struct tn__note_id check;
     tn_time check_at;
     tn_member_set check_held;
-    tn_time not_before; /* if renewals go through the log: no lease expires before this time */
 };
 
 enum tn__age_query_state {
@@ -367,12 +365,7 @@ struct tn__etcd_counters {
     uint64_t failed_reads;    /* linearizable reads that failed or timed out */
     uint64_t repeated_reads;  /* retries of linearizable reads */
     uint64_t events;          /* events sent to watchers */
-    /*
-     * Repeated renewals that needed no log entry, because the same lease had just been renewed
-     * through the log.
-     */
-    uint64_t renewed_again;
-    uint64_t received_bytes; /* gRPC messages, including their length prefixes */
+    uint64_t received_bytes;  /* gRPC messages, including their length prefixes */
     uint64_t sent_bytes;
     struct tn__etcd_version_count versions[TN_ETCD_VERSIONS_MAX]; /* [0]: all other versions */
 };
@@ -442,6 +435,8 @@ struct tn__service {
 
     struct tn__etcd_timeouts timeouts;
     struct tn__etcd_stall stall;
+    struct tn__etcd_ask recent_read; /* of tn__service_is_recent() */
+    tn_time recent_until;            /* its last success counts until then */
     struct tn__etcd_counters counters;
     struct tn__etcd_method_count methods[TN_ETCD_METHODS_MAX]; /* by tn__etcd_route_place() */
     struct tn__activity activity;

@@ -9,6 +9,7 @@
 
 #include "common/base/assert.h"
 #include "common/base/bytes.h"
+#include "node/start/stale_files.h"
 
 /* During a migration from etcd, the cluster id in the peer handshake has two parts: this many bytes
  * of the hash of the cluster's name, and then etcd's cluster id. */
@@ -148,7 +149,6 @@ void tn__takeover_hello(const struct tn__takeover *takeover, struct tn__hello *h
     }
     memcpy(hello->members.names[options->self], hello->name, sizeof(hello->name));
     hello->node = hello->members.ids[options->self];
-    hello->version_min = tn__protocol_of_level(TN_FEATURE_TAKEOVER);
     tn__put_u64(hello->cluster_id + TAKEOVER_NAME_BYTES, options->cluster);
     tn__put_u64(hello->disk_id, XXH3_64bits(ids, sizeof(ids)));
 }
@@ -291,8 +291,8 @@ static tn_member_set say_waiting(const struct tn__takeover *takeover, struct tn_
     if (takeover->other[0] != '\0') {
         tn__text_add(text,
                      "%s has restored other data, or etcd has run here since. Stop all members. "
-                     "Where a data directory has the file \"proxy\", delete all in it but etcd's "
-                     "files (\"member\"). Then start all members again",
+                     "Where a data directory has the file \"proxy\", " TN_STALE_FILES_UNDO
+                     ". Then start all members again",
                      takeover->other);
         return 0;
     }

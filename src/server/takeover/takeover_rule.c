@@ -110,6 +110,24 @@ bool tn__takeover_judge(const struct tn__takeover_statement *statements, uint32_
     return true;
 }
 
+bool tn__takeover_judge_alone(const char *name, const char *addresses,
+                              const struct tn_node_options *options, const char *own_addresses,
+                              struct tn__text *why)
+{
+    if ((options->members_count <= 1 && options->join_count == 0) ||
+        strcmp(name, options->name) == 0 || tn__addresses_overlap(addresses, own_addresses)) {
+        return true;
+    }
+    tn__text_add(why,
+                 "its only voter, at %.100s, is not this member, %s, whose list has several "
+                 "members. Each copy of this directory would be a cluster of its own. Move it "
+                 "aside, and restore the snapshot at each member with its own --name and "
+                 "--initial-advertise-peer-urls, and the whole --initial-cluster. To run this "
+                 "member alone, list only it",
+                 addresses, options->name);
+    return false;
+}
+
 /* ---- Encoding -------------------------------------------------------------------------------- */
 
 size_t tn__takeover_statement_write(const struct tn__takeover_statement *statement, uint8_t *bytes)

@@ -16,6 +16,8 @@
 #ifndef TN_START_TAKEOVER_RULE_H
 #define TN_START_TAKEOVER_RULE_H
 
+#include <tenure/node.h>
+
 #include "server/etcd/raft_log.h"
 
 #define TN_TAKEOVER_RUNS_MAX 256U
@@ -52,6 +54,15 @@ void tn__takeover_state_log(struct tn__takeover_statement *statement,
  * with the newest etcd database. If this returns false, `why` has the reason and what to do. */
 bool tn__takeover_judge(const struct tn__takeover_statement *statements, uint32_t count,
                         uint32_t *source, struct tn__text *why);
+
+/* Check a directory whose only voter in etcd is `name`, at `addresses`. If `options` list other
+ * members too, that voter must have this member's name or one of its addresses, `own_addresses`.
+ * Otherwise the directory may be one of several copies, and each would found a cluster of its own.
+ * After a restore, etcd's files may lack the name, and only the address decides. If this returns
+ * false, `why` has the reason and what to do. */
+bool tn__takeover_judge_alone(const char *name, const char *addresses,
+                              const struct tn_node_options *options, const char *own_addresses,
+                              struct tn__text *why);
 
 #define TN_TAKEOVER_RUN_BYTES 25U
 #define TN_TAKEOVER_STATEMENT_BYTES_MAX                                                            \

@@ -44,8 +44,9 @@ static void see_fetch(struct tn__source_judge *judge, const struct tn__sight *si
         own->fetches = 0;
         return;
     }
-    if (slot <= own->fetched || slot >= own->retained) {
-        return;
+    if (slot <= own->fetched || slot >= own->retained ||
+        tn__conditions_slow_links(&judge->world->conditions, sight->process)) {
+        return; /* a copy over a slow link may stall, and then a witness is the next source */
     }
     own->fetched = slot;
     if (++own->fetches > FETCHES_MAX) {

@@ -7,6 +7,7 @@
 #include <tenure/error.h>
 
 #include "common/base/numbers.h"
+#include "sim/judges/allowances.h"
 #include "sim/world/world_space.h"
 
 #define POLL_NS (50 * TN_MILLISECOND)
@@ -52,6 +53,13 @@ static bool is_waiting(const struct tn__world *world, uint32_t process)
 {
     return tn__world_is_up(world, process) &&
            tn__disk_budget_waits(&world->processes[process].replica->disk_budget);
+}
+
+/* Has the process a fault of majority_judge.h? */
+static bool is_faulty(const struct tn__world *world, uint32_t process)
+{
+    return world->conditions.of[process].is_save_hung ||
+           tn__conditions_slow_links(&world->conditions, process);
 }
 
 /* All groups but the cluster log. */
@@ -169,7 +177,7 @@ static bool is_receiver_in_grace(const struct tn__world *world, uint32_t index,
 {
     tn_time since = world->processes[index].replica->disk_budget.waits_since;
     return tn__transfer_hold(&executor->transfer) <= executor->checkpoints.slot &&
-           tn__world_local(world, index) < since + tn__transfer_grace_ns(&executor->transfer);
+           tn__world_local(world, index) < since + TN_SPACE_PAUSE_NS;
 }
 
 static void judge_wait(struct tn__space_judge *judge, uint32_t index)
@@ -192,7 +200,7 @@ static void judge_wait(struct tn__space_judge *judge, uint32_t index)
         }
     }
     world->counts.space_waits += wait->since == 0;
-    if (wait->since == 0 || work != wait->work || spares_receiver ||
+    if (wait->since == 0 || work != wait->work || spares_receiver || is_faulty(world, index) ||
         world->now < judge->started_at[index] + world->options.grace_ns) {
         *wait = (struct log_wait){.busy_at = world->now, .since = world->now, .work = work};
     }
@@ -215,7 +223,8 @@ static bool waits_in_minority(const struct tn__world *world, uint32_t group,
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         const struct tn_log_status status = tn__world_log_status(world, i, group);
         bool is_near = tn__world_is_witness(world, i) ||
-                       status.committed + leader->window_slots >= leader->committed;
+                       (status.committed + leader->window_slots >= leader->committed &&
+                        status.needs_checkpoint == 0 && !is_faulty(world, i));
         waiting |= is_waiting(world, i) ? 1U << i : 0;
         able |= tn__world_is_up(world, i) && !is_waiting(world, i) && is_near ? 1U << i : 0;
     }
@@ -260,7 +269,9 @@ static void poll_waits(void *context, uint64_t unused)
 static void judge_expiry(const struct tn__space_judge *judge, const struct tn__sight *sight)
 {
     struct tn__world *world = judge->world;
-    if (world->now - judge->changed_at > 2 * world->options.lease.tables[0].proposer_ns) {
+    if (world->now - judge->changed_at > 2 * world->options.lease.tables[0].proposer_ns &&
+        !TN_ALLOWS(world, SLOW_OWNER,
+                   tn__conditions_slow_links(&world->conditions, sight->process))) {
         tn__world_object(world, sight->process, "space.lock", "its lease %.*s has expired",
                          (int)sight->lease->name_bytes, sight->lease->name);
     }

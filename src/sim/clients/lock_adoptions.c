@@ -25,14 +25,13 @@ void tn__lock_note_lease(struct tn__lock_lease *lease, const struct tn_notice *n
         notice->kind == TN_NOTICE_REOPENED) {
         lease->tag_changes += lease->tag != tn__notice_tag(notice);
         lease->tag = tn__notice_tag(notice);
-        lease->has_tags = (notice->reserved & TN__NOTICE_TAGS) != 0;
     }
 }
 
 void tn__lock_judge_tag(const struct tn__lock_port *port, const struct tn__client_answer *answer)
 {
     uint32_t name = (uint32_t)(answer->name[0] - 'x');
-    if (!answer->is_new || name > TN_LOCK_SCRIPTED || !port->leases[name].has_tags) {
+    if (!answer->is_new || name > TN_LOCK_SCRIPTED) {
         return;
     }
     const struct tn__client *holder = tn__clients_holder(

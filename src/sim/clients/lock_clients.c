@@ -101,7 +101,6 @@ void tn__lock_judge_event(const struct tn__lock_port *port, const struct tn__cli
     }
 }
 
-/* Without tokens, a request can't name the holder that it means. */
 void tn__lock_judge_end(struct tn__lock_clients *clients, uint32_t process, uint32_t cookie)
 {
     struct tn__lock_call *call = &clients->calls[cookie % TN_LOCK_CALLS_KEPT];
@@ -118,8 +117,9 @@ void tn__lock_judge_end(struct tn__lock_clients *clients, uint32_t process, uint
     call->tagged_lease = lease->tag == holder->tag ? lease : NULL;
     call->tag_changes = lease->tag_changes;
     call->ended = holder->id;
-    if (holder->token >= last->token && call->answered != 0 && last->at > call->answered &&
-        last->token != 0) {
+    bool is_newest = last->token != 0 ? holder->token >= last->token
+                                      : tn__lock_same_secret(holder->id, last->lock);
+    if (is_newest && call->answered != 0 && last->at > call->answered) {
         tn__world_object(clients->world, process, "lock.C16",
                          "an operator's request ends a lock that was granted after its answer");
     }
@@ -178,12 +178,13 @@ static void take_answer(void *context, uint64_t cookie, const struct tn__lock_an
         return; /* a late copy has taken its session, and it goes on renewing */
     }
     if (answer->kind == TN__CLIENT_GRANTED) {
-        bool goes_on = client->token != 0 && client->until > clients->world->now;
+        bool goes_on = client->has_held && client->until > clients->world->now;
         clients->world->counts.locks_moved += goes_on && answer->token != client->token;
         clients->world->counts.locks += !goes_on;
         client->state = TN_LOCK_HOLDING;
         client->lock = answer->lock;
         client->token = answer->token;
+        client->has_held = true;
         clients->adopted_count += goes_on && client->adopts && answer->renewals == 0;
         if (answer->is_adoptable || !tn__lock_same_secret(answer->lock, client->adoptable)) {
             client->adoptable = answer->is_adoptable ? answer->lock : (struct tn__lock_id){0};
@@ -193,7 +194,7 @@ static void take_answer(void *context, uint64_t cookie, const struct tn__lock_an
         client->state = TN_LOCK_MOVING;
     } else if (answer->kind != TN__CLIENT_LEAVING) {
         /* It may act until its time is over all the same. */
-        bool goes_on = client->token != 0 && client->state == TN_LOCK_WAITING;
+        bool goes_on = client->has_held && client->state == TN_LOCK_WAITING;
         client->state = goes_on ? TN_LOCK_MOVING : TN_LOCK_IDLE;
     }
     tell_script(clients, client, answer);
@@ -249,7 +250,7 @@ static void ask(struct tn__lock_clients *clients, struct tn__hostile_client *cli
                                        .name = client->own_name};
     const struct tn__lock_request request = {
         .method = TN_METHOD_ACQUIRE,
-        .priority = client->token == 0 ? client->priority : 0,
+        .priority = client->has_held ? 0 : client->priority,
         .is_session = true,
         .adopts = client->adopts,
         .name = tn__lock_text(&name, 1),
@@ -265,7 +266,8 @@ static void begin_request(struct tn__lock_clients *clients, struct tn__hostile_c
 {
     client->name = name;
     client->priority = priority;
-    client->until = client->token = 0;
+    client->until = 0;
+    client->has_held = false;
     client->adoptable = (struct tn__lock_id){0};
     client->request = tn__random_next(&clients->random) | 1;
 }
@@ -379,11 +381,6 @@ static void act_as_holder(struct tn__lock_clients *clients, struct tn__hostile_c
 {
     struct tn__lock_port *home = home_of(clients, client->lock);
     home = home != NULL && tn__lock_port_serves(home) ? home : NULL;
-    /* Below that level only the lock's own member serves it, and clients know that. */
-    if (home != NULL && !tn__forward_is_on(home->service.forward) &&
-        tn__lock_below(clients, 4) != 0) {
-        process = home->process;
-    }
     uint64_t what = tn__lock_below(clients, 32);
     if (what < 2 && home != NULL) {
         move_locks(clients, home);

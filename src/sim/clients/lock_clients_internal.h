@@ -34,7 +34,8 @@ struct tn__hostile_client {
     uint32_t rate_ppm;
     uint32_t calls; /* acquires so far: an answer to an earlier one is not for this one */
     uint64_t word;  /* of the run that it has asked */
-    uint64_t token; /* of the lock that it holds */
+    bool has_held;  /* its present request has been granted */
+    uint64_t token; /* of that lock; 0 without disks */
     uint64_t request;
     struct tn__lock_id lock;
     tn_time sent;                 /* real: of its last acquire */
@@ -51,7 +52,6 @@ struct tn__hostile_client {
 struct tn__lock_lease {
     uint64_t tag;         /* that a majority has accepted with it; 0: none */
     uint64_t tag_changes; /* counts the leases whose tag differed from that of the one before */
-    bool has_tags;        /* the feature level allows tags */
 };
 
 struct tn__lock_call {

@@ -259,7 +259,6 @@ static struct tn__forward_cluster get_cluster(void *context)
     return (struct tn__forward_cluster){.roster = &process->greeting.hello.members,
                                         .connected =
                                             process->replica->frames.connected[TN_CHANNEL_CONTROL],
-                                        .level = tn__replica_level(process->replica),
                                         .relayed = tn__replica_relayed(process->replica)};
 }
 

@@ -21,18 +21,19 @@
 /* A connection drops the frames beyond these. They would use up the world's room for frames. */
 #define QUEUE_FRAMES_MAX 96U
 
-static uint64_t rate_of(const struct tn__faults *faults, uint32_t from)
+static uint64_t rate_of(const struct tn__faults *faults, uint32_t from, uint32_t to)
 {
     const struct tn__conditions *conditions = &faults->world->conditions;
     uint64_t uplink = conditions->of[from].uplink_rate;
-    return uplink != 0 ? uplink : conditions->link_rate;
+    uint64_t downlink = conditions->of[to].downlink_rate;
+    return uplink != 0 ? uplink : downlink != 0 ? downlink : conditions->link_rate;
 }
 
 /* The bytes a second that a connection gets while it sends. 0: there is no limit. */
 static uint64_t share_of(const struct tn__faults *faults, uint32_t from, uint32_t to, bool is_bulk)
 {
     bool has_uplink = faults->world->conditions.of[from].uplink_rate != 0;
-    uint64_t rate = rate_of(faults, from);
+    uint64_t rate = rate_of(faults, from, to);
     uint32_t senders = 1;
     for (uint32_t peer = 0; peer < faults->nodes_count; peer++) {
         for (uint32_t channel = 0; channel < 2 && (has_uplink || peer == to); channel++) {
@@ -118,7 +119,7 @@ bool tn__faults_queue_frame(struct tn__faults *faults, struct tn__world_frame *f
         return false; /* a copy of a member runs on another machine */
     }
     bool is_sending = faults->links[frame->from][frame->to].is_sending[frame->is_bulk];
-    if (!is_sending && rate_of(faults, frame->from) == 0) {
+    if (!is_sending && rate_of(faults, frame->from, frame->to) == 0) {
         return false;
     }
     if (is_sending && find_queue(faults->world, frame->from, frame->to, frame->is_bulk).frames ==
@@ -158,7 +159,7 @@ tn_time tn__faults_route_delay(const struct tn__faults *faults, uint32_t from, u
 
 tn_time tn__faults_control_wait(const struct tn__faults *faults, uint32_t from, uint32_t to)
 {
-    if (rate_of(faults, from) == 0) {
+    if (rate_of(faults, from, to) == 0) {
         return 0;
     }
     return time_for(find_queue(faults->world, from, to, false).bytes + PACKET_HEADER_BYTES,

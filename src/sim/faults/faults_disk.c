@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "common/base/assert.h"
-#include "common/node_base/feature_level.h"
 #include "sim/faults/faults_internal.h"
 #include "paxos/disk/checkpoint.h"
 #include "paxos/disk/wal_codec.h"

@@ -1,7 +1,7 @@
-/* Rolling upgrades (fault.C10), simulated only in clusters whose member list is not fixed. The
- * members start with a build of an earlier feature level. At random times an operator restarts one
- * member, usually with the newest build and sometimes with the former one. When fault injection
- * ends, all members are upgraded. */
+/* Rolling upgrades (fault.C10), in clusters whose member list is not fixed. They happen only in a
+ * build that has a feature level above the floor, such as that of `make trial`. The members start
+ * with a program of the floor. At random times an operator restarts one member, usually with the
+ * newest program and sometimes with the former one. When the faults end, all are upgraded. */
 #include "sim/faults/faults_internal.h"
 #include "sim/judges/allowances.h"
 

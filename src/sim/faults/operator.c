@@ -63,9 +63,7 @@ static void start_newcomer(struct tn__faults *faults, uint32_t place)
      * id. The store's announcement has ended with that removal. */
     bool has_lapsed =
         faults->shape->service.has_operator != 0 && op->newcomer.next_id != process->id;
-    process->calling = process->level >= TN_FEATURE_MEMBER_ORDERS && !has_lapsed
-                           ? op->newcomer.calling
-                           : TN_CALLING_OWN;
+    process->calling = has_lapsed ? TN_CALLING_OWN : op->newcomer.calling;
     if (__builtin_popcount(others) == 1 && process->calling != TN_CALLING_OWN &&
         tn__faults_below(faults, 4) != 0) {
         op->moves_from = roster->ids[__builtin_ctz(others)];
@@ -120,11 +118,8 @@ void tn__operator_answered(struct tn__faults *faults, const struct tn__operator_
     if (order->kind == TN_ORDER_ADD) {
         op->newcomer.state = error == TN_OK ? TN_NEWCOMER_ASKS : TN_NEWCOMER_NONE;
     }
-    /* G6: destroy the machine as soon as its removal is acknowledged. Below this feature level the
-     * manual says: "keep a removed member connected until it ends". */
-    if (order->kind == TN_ORDER_REMOVE && error == TN_OK && process != TN_WORLD_NONE &&
-        faults->world->processes[call->process].node_file.record.level >=
-            TN_FEATURE_MEMBER_ORDERS) {
+    /* G6: destroy the machine as soon as its removal is acknowledged. */
+    if (order->kind == TN_ORDER_REMOVE && error == TN_OK && process != TN_WORLD_NONE) {
         tn__operator_destroy(faults, process);
     }
 }

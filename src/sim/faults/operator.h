@@ -116,8 +116,8 @@ void tn__operator_answered(struct tn__faults *faults, const struct tn__operator_
 
 /* ---- operator_calls.c ------------------------------------------------------------------------ */
 
-/* Each of these begins a call at a process that runs. False: too many calls are pending, or the
- * feature level has no such call. `is_strict`: it is a call of etcd's API, or one of that kind. */
+/* Each of these begins a call at a process that runs. False: too many calls are pending.
+ * `is_strict`: it is a call of etcd's API, or one of that kind. */
 bool tn__operator_order(struct tn__faults *faults, uint32_t process, enum tn__order_kind kind,
                         tn_node_id member, bool is_strict);
 bool tn__operator_order_group(struct tn__faults *faults, uint32_t process, enum tn__order_kind kind,

@@ -146,7 +146,7 @@ static void send_addition(struct tn__operator_call *call,
 
 /* ---- Beginning a call ------------------------------------------------------------------------ */
 
-/* NULL: all call slots are in use, or the feature level has no strict calls. */
+/* NULL: all call slots are in use. */
 static struct tn__operator_call *new_call(struct tn__faults *faults, uint32_t process,
                                           enum tn__order_kind kind, bool is_strict)
 {
@@ -156,10 +156,6 @@ static struct tn__operator_call *new_call(struct tn__faults *faults, uint32_t pr
         if (++call == faults->op.calls + TN_OPERATOR_CALLS) {
             return NULL;
         }
-    }
-    if (is_strict &&
-        tn__replica_level(world->processes[process].replica) < TN_FEATURE_MEMBER_ORDERS) {
-        return NULL;
     }
     *call = (struct tn__operator_call){
         .change = {.order.kind = kind,

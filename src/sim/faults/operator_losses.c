@@ -4,7 +4,6 @@
  * own may lose its majority by that. Only the two predicates below limit the losses, including
  * disks that lose synced data. Each cites the page of the manual that justifies it. Sets of
  * members are bit masks by member id. */
-#include "common/node_base/feature_level.h"
 #include "paxos/lease/quorum.h"
 #include "sim/faults/faults_internal.h"
 
@@ -75,9 +74,8 @@ static bool has_sound_copy(const struct tn__faults *faults, uint32_t group, uint
 }
 
 /* Only a sound majority with the data detects a bad link. A group with members of its own can lose
- * that majority to a second fault. Any other log can only if a change has come to rely on the link,
- * which is ruled out from feature level 5 on. But in each log, the member with the bad link may
- * have come to hold the only copy (X5). */
+ * that majority to a second fault. And in each log, the member with the bad link may have come to
+ * hold the only copy (X5). */
 tn_member_set tn__operator_needed_links(const struct tn__faults *faults)
 {
     const struct tn__world *world = faults->world;
@@ -88,9 +86,8 @@ tn_member_set tn__operator_needed_links(const struct tn__faults *faults)
         const struct tn__true_group group = tn__truth_group(truth, g);
         bool has_majority =
             tn__truth_survives(truth, g, failed) && tn__truth_is_majority(~failed, group.voters);
-        bool may_lack_majority = group.is_placed || faults->shape->level < TN_FEATURE_DELAYS;
-        bool is_needed = has_majority ? !has_sound_copy(faults, g, group.log_voters & ~failed)
-                                      : may_lack_majority;
+        bool is_needed =
+            has_majority ? !has_sound_copy(faults, g, group.log_voters & ~failed) : group.is_placed;
         /* A leaving member may vote in an older configuration that is still in force (J10). */
         needed |= is_needed ? group.voters | group.log_voters | group.leaving : 0;
     }

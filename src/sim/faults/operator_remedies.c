@@ -6,7 +6,6 @@
  *
  * If no obstacle is reported, the operator follows replace_member.md: it restarts a stopped member,
  * and replaces or removes a lost one. Quotations below are from the remedies. */
-#include "common/node_base/feature_level.h"
 #include "node/replica/members/obstacle_text.h"
 #include "sim/faults/faults_internal.h"
 #include "sim/judges/allowances.h"
@@ -98,17 +97,6 @@ static bool add_full_member(const struct notice *notice)
 
 /* ---- Bringing a member back ------------------------------------------------------------------ */
 
-/* Could this machine have a permanent fault that the planner did not know of? The operator repairs
- * only such faults, because the planner must keep the quorum despite all others (Z1). There are two
- * cases. A full disk shows only when a file has to grow, which may be after the membership change.
- * And below feature level 4, members do not confirm that their disks work (members.md). */
-static bool may_have_failed_unnoticed(const struct tn__faults *faults, uint32_t machine)
-{
-    return tn__faults_ails(faults, TN_FAULT_STAYS_FULL, machine) ||
-           (tn__world_stays_faulty(faults->world, machine) &&
-            faults->shape->level < TN_FEATURE_GROUP_REPORTS);
-}
-
 static void repair_one(struct tn__faults *faults, tn_member_set machines)
 {
     int32_t machine = tn__operator_pick(faults, machines);
@@ -131,23 +119,20 @@ static bool start_if_stopped(const struct notice *notice)
 }
 
 /* Apply the remedy "Bring that member back with its data, or try another missing voter". If no
- * machine is stopped, dissolve a group with members of its own, or else repair an unnoticed
- * fault. */
+ * machine is stopped, dissolve a group with members of its own, or else repair a full disk. That
+ * shows only when a file has to grow, so the planner may not have known of it. The planner must
+ * keep the quorum despite all other faults (Z1). */
 static void bring_back(const struct notice *notice)
 {
     struct tn__faults *faults = notice->faults;
     int32_t stopped = tn__operator_pick(faults, faults->op.stopped);
-    tn_member_set unnoticed = 0;
-    for (uint32_t i = 0; i < faults->nodes_count && faults->is_calm; i++) {
-        unnoticed |= may_have_failed_unnoticed(faults, i) ? 1U << i : 0;
-    }
     if (stopped >= 0) {
         tn__operator_start(faults, (uint32_t)stopped);
     } else if (notice->is_of_group &&
                tn__truth_group(faults->op.truth, notice->obstacle.group).is_placed) {
         order_for_group(notice, TN_ORDER_DISSOLVE_GROUP);
-    } else {
-        repair_one(faults, unnoticed);
+    } else if (faults->is_calm) {
+        repair_one(faults, faults->ailing[TN_FAULT_STAYS_FULL]);
     }
 }
 
@@ -175,38 +160,16 @@ static void keep_a_voter_in_group(const struct notice *notice)
     }
 }
 
-/* May the operator repair a faulty voter to unblock a removal? That is the last resort when the
- * simulator has no spare machine, and the feature level is too low to cancel the removal. */
-static bool may_repair_instead(const struct tn__faults *faults, bool may_cancel)
-{
-    return faults->is_calm && !may_cancel;
-}
-
-/* Remove a non-voting member, so that a new member can use its machine. A voter that has lost its
- * promise can only be replaced (V4), and the simulator has a fixed number of machines. */
-static void free_a_machine(const struct notice *notice)
-{
-    remove_one(notice, find_staying(notice) & ~notice->roster->voters);
-}
-
 static void keep_a_voter_in_cluster(const struct notice *notice)
 {
     struct tn__faults *faults = notice->faults;
     const struct tn__roster *roster = notice->roster;
-    bool may_cancel = tn__replica_level(faults->world->processes[notice->process].replica) >=
-                      TN_FEATURE_CANCELLING;
     int32_t leaver = tn__operator_pick(faults, roster->leaving & roster->voters);
-    bool cancels = may_cancel && leaver >= 0;
-    if (cancels && (flip(faults) || !tn__operator_has_room(faults, roster))) {
+    if (leaver >= 0 && (flip(faults) || !tn__operator_has_room(faults, roster))) {
         tn_maybe(tn__operator_order(faults, notice->process, TN_ORDER_CANCEL, roster->ids[leaver],
                                     false));
-    } else if (!add_full_member(notice) && leaver >= 0 && may_repair_instead(faults, may_cancel)) {
-        tn_member_set ailing = tn__faults_lasting(faults) & roster->voters;
-        if (ailing != 0) {
-            repair_one(faults, ailing);
-        } else {
-            free_a_machine(notice);
-        }
+    } else {
+        tn_maybe(add_full_member(notice));
     }
 }
 
@@ -346,19 +309,6 @@ bool tn__operator_take_advice(struct tn__faults *faults, uint32_t process)
     return obstacle.kind != TN_OBSTACLE_NONE;
 }
 
-/* Return the leaving members whose disk is full or hangs, unknown to the other members. That
- * happens only below feature level 4. A user finds them with `tenure status` on each machine
- * (recovery.md). */
-static tn_member_set find_unreported_leavers(const struct tn__faults *faults, uint32_t process)
-{
-    const struct tn__world *world = faults->world;
-    bool is_reported =
-        tn__replica_level(world->processes[process].replica) >= TN_FEATURE_GROUP_REPORTS;
-    tn_member_set faulty =
-        faults->ailing[TN_FAULT_STAYS_FULL] | faults->ailing[TN_FAULT_DISK_HANGS];
-    return is_reported ? 0 : tn__world_roster(world, process)->leaving & faulty;
-}
-
 static void tend_machines(struct tn__faults *faults, uint32_t process)
 {
     const struct tn__roster *roster = tn__world_roster(faults->world, process);
@@ -369,8 +319,6 @@ static void tend_machines(struct tn__faults *faults, uint32_t process)
     } else if (lost >= 0 && (flip(faults) || !tn__operator_has_room(faults, roster) ||
                              !tn__operator_introduce(faults, roster, lost))) {
         tn_maybe(tn__operator_order(faults, process, TN_ORDER_REMOVE, roster->ids[lost], false));
-    } else if (lost < 0) {
-        repair_one(faults, find_unreported_leavers(faults, process));
     }
 }
 
@@ -385,15 +333,12 @@ static bool has_sound_server(const struct tn__world *world)
 }
 
 /* Should the operator read the obstacles at this process? A faulty member may report outdated ones
- * (members.md). So the operator queries a faulty member only if no healthy server is left, or below
- * TN_FEATURE_HEALTH, where no other member knows of its disk's fault. */
+ * (members.md). So the operator queries a faulty member only if no healthy server is left. */
 static bool is_worth_asking(const struct tn__faults *faults, uint32_t process)
 {
     const struct tn__world *world = faults->world;
-    bool knows_most = tn__replica_level(world->processes[process].replica) < TN_FEATURE_HEALTH ||
-                      !has_sound_server(world);
     return !tn__world_stays_faulty(world, process) ||
-           (knows_most && !tn__faults_ails(faults, TN_FAULT_CUT_OFF, process));
+           (!has_sound_server(world) && !tn__faults_ails(faults, TN_FAULT_CUT_OFF, process));
 }
 
 static bool has_cluster_quorum(const struct tn__faults *faults)
@@ -404,45 +349,11 @@ static bool has_cluster_quorum(const struct tn__faults *faults)
     return tn__truth_is_majority(~unsound, roster->voters);
 }
 
-/* Return the members with a disk fault that the current feature level does not report to other
- * members. Only their own status shows the fault. */
-static tn_member_set find_unreported_disks(const struct tn__faults *faults, uint32_t process)
-{
-    uint32_t level = tn__replica_level(faults->world->processes[process].replica);
-    return (level < TN_FEATURE_HEALTH ? faults->ailing[TN_FAULT_STAYS_FULL] : 0) |
-           (level < TN_FEATURE_GROUP_REPORTS ? faults->ailing[TN_FAULT_DISK_HANGS] : 0);
-}
-
-/* Could the quorum need a stopped member, although no obstacle reports that? Three kinds of fault
- * can be hidden: an unreported disk fault, a damaged log below TN_FEATURE_HEALTH, and a bad link
+/* Could the quorum need a stopped member, although no obstacle reports that? A bad link is hidden
  * while no healthy majority exists (log.md, S4). */
-static bool may_miss_quorum_unnoticed(const struct tn__faults *faults, uint32_t process)
+static bool may_miss_quorum_unnoticed(const struct tn__faults *faults)
 {
-    uint32_t level = tn__replica_level(faults->world->processes[process].replica);
-    tn_member_set unreported = find_unreported_disks(faults, process) | faults->world->bad_links;
-    return faults->op.stopped != 0 && ((faults->hurt != 0 && level < TN_FEATURE_HEALTH) ||
-                                       (unreported != 0 && !has_cluster_quorum(faults)));
-}
-
-/* Return the members whose unreported disk fault the operator must repair. These are the voters of
- * a cluster without a quorum, and members that fail to confirm a step of a change. `process` is
- * included if it reports its own disk: it can't store a newer roster, so it may be unable to
- * request its own removal. simulation.md allows these repairs, because the planner can't know of
- * the faults. */
-static tn_member_set find_needed_disks(const struct tn__faults *faults, uint32_t process)
-{
-    const struct tn__members_truth *truth = faults->op.truth;
-    struct tn__obstacle list[TN_WORLD_OBSTACLES_MAX];
-    uint32_t count = tn__world_obstacles(faults->world, process, list);
-    tn_member_set needed = has_cluster_quorum(faults) ? 0 : truth->roster->voters;
-    for (uint32_t i = 0; i < count; i++) {
-        uint32_t machine = tn__truth_process_of(truth, list[i].member);
-        bool is_own = list[i].kind == TN_OBSTACLE_DISK && machine == process;
-        if (is_own || (list[i].kind == TN_OBSTACLE_UNCONFIRMED && machine != TN_WORLD_NONE)) {
-            needed |= 1U << machine;
-        }
-    }
-    return needed & find_unreported_disks(faults, process);
+    return faults->op.stopped != 0 && faults->world->bad_links != 0 && !has_cluster_quorum(faults);
 }
 
 /* True while a leadership test slows down all disks (lead_judge.h). A group may then lose its
@@ -467,13 +378,10 @@ void tn__operator_remedy(struct tn__faults *faults, uint32_t process)
     op->remedy_at = now + TN_SECOND;
     tn_member_set links = tn__operator_needed_links(faults);
     tn_member_set to_mend = links | tn__operator_needed_slow(faults);
-    tn_member_set disks = find_needed_disks(faults, process);
-    bool needs_stopped = may_miss_quorum_unnoticed(faults, process);
+    bool needs_stopped = may_miss_quorum_unnoticed(faults);
     if (TN_ALLOWS(faults->world, NEEDED_LINK, links != 0) ||
         TN_ALLOWS(faults->world, NEEDED_SLOW, to_mend != 0)) {
         tn__faults_lasting_end(faults, (uint32_t)__builtin_ctz(to_mend));
-    } else if (disks != 0 && !needs_stopped) {
-        repair_one(faults, disks);
     } else if (needs_stopped || !tn__operator_take_advice(faults, process)) {
         tend_machines(faults, process);
     }

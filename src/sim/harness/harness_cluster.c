@@ -38,7 +38,6 @@ static struct tn__world_options choose_world(struct tn__harness_cluster *cluster
         .groups_count = 1 + changes,
         .modes = {TN_LOG_MODE_LEASED, TN_LOG_MODE_FREE},
         .changes = changes,
-        .level = TN_FEATURE_LEVEL,
         .apply_run = 64,
         .block_bytes = 512,
         .segment_bytes = 262144,

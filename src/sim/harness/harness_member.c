@@ -373,18 +373,17 @@ static int execute(void *data, const struct tn_execution *execution)
     int result = program_of(member)->execute(member->data, execution);
     member->cluster->harness->report.executions += 1;
     member->is_in_run = program_of(member)->commit != NULL;
-    member->has_failed_call = member->has_failed_call || result == TN_EXECUTE_RETRY;
-    if (result == TN_EXECUTE_UNKNOWN ||
-        (result == TN_EXECUTE_RETRY && execution->retries >= FAILURES_MAX)) {
+    bool is_retry = tn__execute_asks_for_retry(result);
+    member->has_failed_call = member->has_failed_call || is_retry;
+    if (result == TN_EXECUTE_UNKNOWN || (is_retry && execution->retries >= FAILURES_MAX)) {
         char shown[TN_HARNESS_SHOWN_BYTES];
         tn__harness_show(shown, execution->bytes, execution->bytes_count);
         OBJECT(member, execution->slot,
                "member %c does not get past slot %" PRIu64
                ", whose value is %s: execute() returns %s. It %s.",
-               NAME(member->index), execution->slot, shown,
-               result == TN_EXECUTE_RETRY ? "TN_EXECUTE_RETRY" : "TN_EXECUTE_UNKNOWN",
+               NAME(member->index), execution->slot, shown, tn__execute_result_name(result),
                member->origin);
-    } else if (result != TN_EXECUTE_RETRY) {
+    } else if (!is_retry) {
         judge_execution(member, execution);
         member->has_failed_call = false;
         if (program_of(member)->commit == NULL) {

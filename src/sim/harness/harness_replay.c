@@ -61,12 +61,12 @@ static uint64_t execute_value(struct tn__harness *harness, void *data,
                                      .feature_level = TN_FEATURE_LEVEL,
                                      .proposer_level = TN_FEATURE_LEVEL};
     int committed = TN_ROLLED_BACK;
-    bool is_executed = false;
+    int result = TN_EXECUTED;
     for (; committed != TN_OK && execution.retries < TRIES_MAX; execution.retries++) {
         if (committed == TN_ROLLED_BACK) {
             executor->reply.count = 0;
-            is_executed = machine->execute(data, &execution) != TN_EXECUTE_RETRY;
-            if (!is_executed) {
+            result = machine->execute(data, &execution);
+            if (tn__execute_asks_for_retry(result)) {
                 continue;
             }
         }
@@ -75,9 +75,15 @@ static uint64_t execute_value(struct tn__harness *harness, void *data,
     if (committed != TN_OK) {
         char shown[TN_HARNESS_SHOWN_BYTES];
         tn__harness_show(shown, value->bytes, value->count);
-        tn__harness_object(harness, slot, "%s fails again and again for the value %s.%s",
-                           is_executed ? "commit()" : "execute()", shown,
-                           is_executed ? "" : " Return the error of a bad value as its result.");
+        if (tn__execute_asks_for_retry(result)) {
+            tn__harness_object(harness, slot,
+                               "execute() fails again and again for the value %s, with %s. Return "
+                               "the error of a bad value as its result.",
+                               shown, tn__execute_result_name(result));
+        } else {
+            tn__harness_object(harness, slot, "commit() fails again and again for the value %s.",
+                               shown);
+        }
     }
     uint64_t digest = tn__harness_digest(harness, data, slot);
     harness->has_changed =

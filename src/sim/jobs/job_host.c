@@ -68,16 +68,11 @@ static void close_late_renewals(struct tn__job *job, uint32_t first, bool is_hid
     }
 }
 
-/* The balancer skips witnesses, and members that are down. former_releases.md: below the level of
- * forwarding, all requests of a lock must reach one member. */
+/* The balancer skips witnesses, and members that are down. */
 static void balance(struct tn__job *job)
 {
     const struct tn__world *world = job->jobs->world;
     const struct tn__lock_port *ports = job->jobs->locks->ports;
-    if (ports[job->balanced].queue != NULL && tn__world_is_full(world, job->balanced) &&
-        !tn__forward_is_on(ports[job->balanced].service.forward)) {
-        return;
-    }
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         job->balanced = (job->balanced + 1) % world->nodes_count;
         if (ports[job->balanced].queue != NULL && tn__world_is_full(world, job->balanced)) {
@@ -124,21 +119,6 @@ static void send_request(struct tn__job *job)
 
 /* ---- Events ---------------------------------------------------------------------------------- */
 
-/* A client of 0.5.0 joins no queue. With a durable lock it revokes its key before it puts a new
- * one, so the pause of a move becomes that request. */
-static void give_way_as_formerly(struct tn__lock_client *client)
-{
-    client->turns.cannot_join = true;
-    if (client->action.kind == TN_LOCK_DO_SLEEP && client->turns.former_lease != 0) {
-        client->action.kind = TN_LOCK_DO_CALL;
-        client->action.operation = TN_LOCK_OP_REVOKE;
-        client->action.endpoint = client->home;
-        client->action.deadline = client->now + TN_SECOND;
-        client->action.lease = client->turns.former_lease;
-        client->turns.former_lease = 0;
-    }
-}
-
 static void replace_job_session(struct tn__job *job, bool is_opened)
 {
     if (is_opened) {
@@ -171,9 +151,6 @@ static void pass_event(struct tn__job *job, struct tn__lock_event event)
     event.now = local_now(job);
     tn__lock_client_take(&job->client, &event);
     tn__job_judge_skip(job, &event);
-    if (job->plan.is_former) {
-        give_way_as_formerly(&job->client);
-    }
     carry_out(job);
 }
 

@@ -7,8 +7,8 @@
 static bool may_run_together(const struct tn__job *one, const struct tn__job *other)
 {
     if (one->plan.is_durable != other->plan.is_durable) {
-        return one->plan.outer == other || other->plan.outer == one || one->is_unchecked ||
-               other->is_unchecked;
+        const struct tn__job *plain = one->plan.is_durable ? other : one;
+        return one->plan.outer == other || other->plan.outer == one || plain->is_unchecked;
     }
     return one->plan.mode.kind != TN_DURABLE_WRITER && one->plan.mode.kind == other->plan.mode.kind;
 }
@@ -43,8 +43,10 @@ void tn__job_judge_alone(const struct tn__job *job)
 void tn__job_judge_skip(const struct tn__job *job, const struct tn__lock_event *event)
 {
     tn__jobs_rate_owners(job->jobs);
-    if ((job->client.action.warnings & TN_LOCK_WARN_UNCHECKED) != 0 &&
-        (!event->is_impossible || job->client.check.has_warned)) {
+    bool is_skipped = (job->client.action.warnings & TN_LOCK_WARN_UNCHECKED) != 0 ||
+                      (event->is_impossible && job->client.check.step == TN_KIND_HOLD);
+    if (is_skipped &&
+        (job->plan.is_durable || !event->is_impossible || job->client.check.has_warned)) {
         tn__world_object(job->jobs->world, TN_WORLD_NONE, "job.check",
                          "job %c skips its check without a reason", job->name);
     }

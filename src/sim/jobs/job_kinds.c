@@ -19,7 +19,6 @@ struct kinds_trial {
     uint32_t voters[TN_MEMBERS_MAX];
     uint32_t voters_count;
     struct tn__faults *faults;
-    bool has_checks; /* the feature level allows QUERY and STALL */
 };
 
 static void pass_time(const struct kinds_trial *trial, tn_time span)
@@ -72,7 +71,6 @@ static void try_turns(const struct kinds_trial *trial)
     bool is_durable = toss(trial);
     for (struct tn__job *job = trial->first; job <= trial->second; job++) {
         struct tn__job_plan plan = plan_kind(trial, is_durable);
-        plan.is_former = toss(trial);
         plan.work_ns = TURN_NS;
         tn__job_start(job, &plan);
         pass_time(trial, TURN_NS / 3);
@@ -100,7 +98,6 @@ static void try_nesting(const struct kinds_trial *trial)
     struct tn__job_plan rival = plan_kind(trial, toss(trial));
     struct tn__job_plan inner = plan_kind(trial, !outer.is_durable);
     rival.mode.kind = TN_DURABLE_WRITER;
-    rival.is_former = tn__jobs_below(trial->jobs, 4) == 0;
     inner.outer = trial->first;
     if (toss(trial) && !hold_as(trial, trial->third, true)) {
         return;
@@ -193,7 +190,7 @@ static void try_stall(const struct kinds_trial *trial)
     const struct tn__job_plan reader = plan_kind(trial, true);
     const struct tn__job_plan plain = plan_kind(trial, false);
     bool has_key = toss(trial);
-    if (!trial->has_checks || (has_key && !hold_as(trial, trial->first, true))) {
+    if (has_key && !hold_as(trial, trial->first, true)) {
         return;
     }
     stall_stores(trial, true);
@@ -219,18 +216,16 @@ static bool has_store(const struct kinds_trial *trial, uint32_t process)
            tn__world_service(trial->world, process) != NULL;
 }
 
-/* A job's only member grants locks, but executes nothing. So its copy lacks the key of a reader. A
- * job that can't ask the other members gets no lock, and must leave it to a rival. */
+/* A job's only member grants locks, but executes nothing. So its copy lacks the key of a reader. */
 static void try_lone_stall(const struct kinds_trial *trial)
 {
     struct tn__job_plan lone = plan_kind(trial, false);
-    struct tn__job_plan rival = plan_kind(trial, true);
+    const struct tn__job_plan rival = plan_kind(trial, true);
     if (lone.first == rival.first || !has_store(trial, lone.first) ||
         !has_store(trial, rival.first) || !tn__jobs_store_has_spare(trial->world)) {
         return;
     }
     lone.has_balancer = lone.has_one_member = true;
-    lone.is_former = !trial->has_checks || tn__jobs_below(trial->jobs, 4) == 0;
     stall_stores(trial, toss(trial)); /* the copies of further members may lack the key, too */
     tn__world_service(trial->world, rival.first)->is_stalled = false;
     tn__world_service(trial->world, lone.first)->is_stalled = true;
@@ -239,14 +234,7 @@ static void try_lone_stall(const struct kinds_trial *trial)
         tn__job_start(trial->second, &lone);
         pass_time(trial, FAULT_NS);
         tn__job_cancel(trial->first);
-        if (lone.is_former) {
-            rival.is_durable = false;
-            rival.mode.kind = TN_DURABLE_WRITER;
-            tn__job_start(trial->third, &rival);
-            (void)gets_lock(trial, trial->third, "a check without an answer blocks the name");
-        } else {
-            (void)gets_lock(trial, trial->second, "a plain lock needs the store of its member");
-        }
+        (void)gets_lock(trial, trial->second, "a plain lock needs the store of its member");
         (void)demand(trial, !trial->second->is_unchecked, "job.check",
                      "one stalled member ends a check");
     }
@@ -275,9 +263,8 @@ static bool plan_apart(const struct kinds_trial *trial, struct tn__job_plan plan
 static bool try_stale_server(const struct kinds_trial *trial)
 {
     struct tn__job_plan plans[2];
-    if (trial->world->options.has_witnesses == 0 || !trial->has_checks ||
-        !plan_apart(trial, plans) || !tn__jobs_can_spare_voter(trial->world) ||
-        tn__jobs_below(trial->jobs, 4) == 0) {
+    if (trial->world->options.has_witnesses == 0 || !plan_apart(trial, plans) ||
+        !tn__jobs_can_spare_voter(trial->world) || tn__jobs_below(trial->jobs, 4) == 0) {
         return false;
     }
     tn__world_service(trial->world, plans[1].first)->is_stalled = true;
@@ -306,8 +293,8 @@ static void try_only_readers(const struct kinds_trial *trial)
     for (const struct tn__job *job = trial->first; job <= trial->third; job++) {
         (void)gets_lock(trial, job, "the checks of readers refuse each other");
     }
-    for (const struct tn__job_request *request = trial->jobs->newest;
-         trial->has_checks && request != before; request = request->older) {
+    for (const struct tn__job_request *request = trial->jobs->newest; request != before;
+         request = request->older) {
         (void)demand(trial, request->action.operation != TN_LOCK_OP_CHECK_ACQUIRE, "job.turn",
                      "a check locks a name that has only durable clients");
     }
@@ -333,17 +320,11 @@ void tn__jobs_try_kinds(struct tn__jobs *jobs, struct tn__faults *faults)
         return;
     }
     struct tn__world *world = jobs->world;
-    struct kinds_trial trial = {jobs,
-                                world,
-                                &jobs->all[0],
-                                &jobs->all[1],
-                                &jobs->all[2],
-                                .faults = faults,
-                                .has_checks = true};
+    struct kinds_trial trial = {jobs,          world,         &jobs->all[0],
+                                &jobs->all[1], &jobs->all[2], .faults = faults};
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         if (tn__lock_trials_is_voter(world, i)) {
             trial.voters[trial.voters_count++] = i;
-            trial.has_checks &= tn__forward_can_check(jobs->locks->ports[i].service.forward);
         }
     }
     if (trial.voters_count == 0 || world->violations.count > 0) {

@@ -1,7 +1,7 @@
 /* Since when has a majority been steady? For job.keeps: see jobs.h.
  *
- * A member is steady while it runs, votes under one version of the voters, has the feature level
- * of adoption, and gets its timers and a needed ceiling in time. Its run must have had no copy.
+ * A member is steady while it runs, votes under one version of the voters, and gets its timers and
+ * a needed ceiling in time. Its run must have had no copy.
  * A link is steady while it is connected and not cut, and delivers each frame of the control
  * channel in time. "In time" is half of the longest round trip that the promise allows.
  * A majority is steady if its members and all links between them are, and one is no witness.
@@ -51,8 +51,7 @@ static void rate_member(struct tn__jobs *jobs, uint32_t index, tn_time delay_ns)
         (status.ceiling_failed != 0 || process->jobs[TN_JOB_RECORD].at > world->now + delay_ns);
     rate(jobs, index, index,
          votes && !waits_for_disk && status.voters == jobs->steadiness.voters[index] &&
-             now <= tn__time_after(process->timer_due, delay_ns) &&
-             process->level_used >= TN_FEATURE_ADOPTION);
+             now <= tn__time_after(process->timer_due, delay_ns));
     jobs->steadiness.voters[index] = status.voters;
 }
 

@@ -69,9 +69,11 @@ static void take_report(struct tn__job_request *request, const struct tn__lock_a
     const struct tn__forward_reply *report = answer->report;
     if (answer->is_last) {
         reply_last(request, request->holder);
-    } else if (tn__lock_report_wins(report, request->is_certain, request->holder.token) &&
+    } else if (tn__lock_report_wins(report, request->is_certain, request->holder.token,
+                                    request->holder.valid_ns) &&
                report->is_held) {
         request->holder.token = report->version;
+        request->holder.valid_ns = report->valid_ns;
         request->holder.is_check = report->holder.label.count != 0;
     }
 }
@@ -185,13 +187,7 @@ static void call_service(struct tn__job_request *request, enum tn__lock_method m
                            : request->job->plan.ttl_ns,
         .names_count = 1,
         .names = &name};
-    if (request->job->plan.is_former &&
-        (method == TN_METHOD_PLAIN || method == TN_METHOD_STALLED)) {
-        reply_kind(request,
-                   method == TN_METHOD_PLAIN ? TN_LOCK_GOT_REFUSED : TN_LOCK_GOT_UNAVAILABLE);
-    } else {
-        tn__lock_port_request(port_of(request), user, call);
-    }
+    tn__lock_port_request(port_of(request), user, call);
 }
 
 /* Probes and other requests that change nothing. */
@@ -212,15 +208,13 @@ static void report(struct tn__job_request *request)
                   : operation == TN_LOCK_OP_SERVES
                       ? votes && has_majority
                       : has_majority || operation > TN_LOCK_OP_CAN_GRANT;
-    const struct tn__lock_event event = {
-        .kind = passes ? TN_LOCK_GOT_OK : TN_LOCK_GOT_UNAVAILABLE,
-
-        .is_impossible = tn__world_local(world, request->process) < status.restart_wait_end,
-        .drift_ppm = world->options.lease.drift_ppm,
-        .is_in_use = operation == TN_LOCK_OP_WHO && view_at(world, request->process).node != 0,
-        .is_outer = outer != NULL,
-        .outer_lease = outer != NULL && !request->job->plan.is_former ? outer->client.lease : 0,
-        .is_tenured = true};
+    const struct tn__lock_event event = {.kind = passes ? TN_LOCK_GOT_OK : TN_LOCK_GOT_UNAVAILABLE,
+                                         .drift_ppm = world->options.lease.drift_ppm,
+                                         .is_in_use = operation == TN_LOCK_OP_WHO &&
+                                                      view_at(world, request->process).node != 0,
+                                         .is_outer = outer != NULL,
+                                         .outer_lease = outer != NULL ? outer->client.lease : 0,
+                                         .is_tenured = true};
     reply_last(request, event);
 }
 

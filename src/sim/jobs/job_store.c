@@ -20,7 +20,7 @@ static struct tn__lock_queue decode_queue(const struct tn__job *job,
     struct tn__durable_mode *modes = tn__arena_take(&world->parcels, (count + 1) * sizeof(*modes));
     for (size_t i = 0; i < count; i++) {
         const struct tn__etcd_pair *pair = &range->kvs.at[count - 1 - i];
-        keys[i] = (struct tn__lock_key){.token = pair->create_revision, .has_lease = true};
+        keys[i] = (struct tn__lock_key){.token = pair->create_revision};
         keys[i].is_outer = outer != NULL && outer->client.token == (uint64_t)keys[i].token;
         modes[i] = tn__durable_parse((const char *)pair->key.at, pair->key.count, 1, pair->lease);
     }
@@ -184,7 +184,7 @@ void tn__job_store_unlock(struct tn__job *job)
 
 bool tn__job_store_send(struct tn__job_request *request, tn_time late_ns)
 {
-    static const char *const methods[TN_LOCK_OP_CHECK_STATUS + 1] = {
+    static const char *const methods[TN_LOCK_OP_CHECK_HOLDER + 1] = {
         [TN_LOCK_OP_GRANT_LEASE] = "Lease/LeaseGrant",
         [TN_LOCK_OP_KEEP_ALIVE] = "Lease/LeaseKeepAlive",
         [TN_LOCK_OP_REVOKE] = "Lease/LeaseRevoke",

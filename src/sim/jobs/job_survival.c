@@ -26,14 +26,13 @@ static struct tn_lease_status status_at(const struct tn__world *world, uint32_t 
     return status;
 }
 
-/* The processes that have no fault, vote now, and are at the feature level of adoption. */
+/* The processes that have no fault, and vote now. */
 static tn_member_set find_steady_voters(const struct tn__world *world)
 {
     tn_member_set steady = 0;
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         if (tn__lock_trials_is_voter(world, i) && !tn__world_stays_faulty(world, i) &&
-            status_at(world, i).restart_wait_end <= tn__world_local(world, i) &&
-            world->processes[i].level_used >= TN_FEATURE_ADOPTION) {
+            status_at(world, i).restart_wait_end <= tn__world_local(world, i)) {
             steady |= 1U << i;
         }
     }

@@ -22,7 +22,6 @@ static struct tn__job_plan pick_plan(struct tn__jobs *jobs, tn_time lease_ns)
     plan.first = (uint32_t)tn__jobs_below(jobs, jobs->world->nodes_count);
     plan.wait_ns = waits[tn__jobs_below(jobs, 4)];
     plan.work_ns = tn__jobs_below(jobs, 3 * lease_ns);
-    plan.is_former = jobs->world->options.store != 0 && tn__jobs_below(jobs, 4) == 0;
     plan.ttl_ns = plan.is_durable ? 0 : ttls[tn__jobs_below(jobs, 4)];
     plan.is_detached = tn__jobs_below(jobs, 8) == 0;
     if (!plan.is_detached && tn__jobs_below(jobs, 4) == 0) {

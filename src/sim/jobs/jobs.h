@@ -5,13 +5,14 @@
  * balancer that passes a closed connection on late. Under faults, jobs are started, cancelled and
  * killed at random, and operators delete their keys. Some have a TTL, or are detached. Some are
  * services, which take one short lock after the other, and so trust their endpoint. They share
- * their name with the hostile clients of lock_clients.h.
+ * their name with the hostile clients of lock_clients.h. A world without disks has only the token
+ * 0, so no rule reads a token.
  *
  * Judged all the time:
  *   job.alone     the processes of two jobs run together only if their modes allow it, or if their
- *                 kinds differ and one has warned that its check got no answer. A job whose key
+ *                 kinds differ and the plain one has warned of a stalled store. A job whose key
  *                 an operator has deleted does not count
- *   job.check     a job skips its check only if the members report that none is possible, and it
+ *   job.check     only a plain job skips its check, if the members report a stalled store, and it
  *                 has not met the other kind. One frozen member is no such case
  *   job.keeps     no holder loses its plain lock while a majority has been steady for a lease time,
  *                 if that is at least fifty round trips and four margins. An operator may end it

@@ -31,7 +31,6 @@ struct tn__job_plan {
     bool is_detached;
     bool has_balancer;
     bool has_one_member;         /* with `has_balancer`: its one address leads only to `first` */
-    bool is_former;              /* it behaves as a client of 0.5.0 */
     const struct tn__job *outer; /* of the other kind, whose command has started this job */
     struct tn__durable_mode mode;
     uint32_t first;  /* the process that it asks first */

@@ -19,16 +19,13 @@
     X(SLOW_OWNER, "steady", "an owner with slow or flapping links cannot renew in time")           \
     X(SHORT_LEASE, "lock.prompt", "the lease time is below ten round trips")                       \
     X(MISSING_LINK, "lock.prompt", "members without a link may need two lease times")              \
-    X(NO_RELAY, "lock.turns", "below level 5, waiters are not announced over a missing link")      \
     X(RENEWED_FIRST, "lock.fast", "a lease that has lost a third of its time is renewed first")    \
     X(HASTY_JOB, "job.keeps", "the lease time is below fifty round trips or four margins")         \
     /* Logs */                                                                                     \
     X(DELETED_LOG, "inv.P4", "a member that has deleted its log returns as damaged")               \
     X(WITNESS_RELOADS, "K2", "a witness loads its position again at each start")                   \
     X(FULL_DISK_DROPS, "K1", "a full disk cannot record the commit index before it frees space")   \
-    X(OLD_CHECKPOINT, "K4", "below level 3, a checkpoint does not list the skipped slots")         \
     X(LOST_RESULT, "N4", "a machine with covered() loses its results at a restart")                \
-    X(MACHINE_AHEAD, "G4.kept", "below level 6, entries after a machine that is ahead are lost")   \
     X(LEARNER_LEAVES, "X8", "a learner that is leaving need not catch up first")                   \
     X(IDLE_WITNESS, "converged", "an unneeded witness gets nothing until a position is due")       \
     X(LATENT_FAULT, "converged", "the fault of an idle group's member shows only at a write")      \
@@ -47,7 +44,7 @@
     X(WAS_SLOW, "Z4, Z6", "a delay is remembered, and includes the links to a majority")           \
     X(ONLY_LINK, "Z4, Z6", "no member can find out which end of its only link is faulty")          \
     X(IDLE_GROUP, "Z6", "a group looks sound until the reports on a change have arrived")          \
-    X(UNINFORMED, "Z3 to Z5", "a faulty member, or one below level 5, lacks reports")              \
+    X(UNINFORMED, "Z3 to Z5", "a faulty member lacks reports")                                     \
     X(AWAITS_REPAIR, "Z4.replaced", "the new voters need a repair that the lost group blocks")     \
     X(LOST_GROUP, "G6.promoted", "a group without a quorum delays no promotion")                   \
     X(CLUSTER_LEAVER, "Z2.log", "a member that leaves the cluster loses its logs in any case")     \
@@ -79,9 +76,8 @@
     X(SEARCH_ENDS, "linear", "the search is out of budget; the check by slots is exact")           \
     /* The operator repairs a lasting fault */                                                     \
     X(NEEDED_LINK, "members", "a quorum needs a bad link, which no change could have avoided")     \
-    X(NEEDED_SLOW, "members",                                                                      \
-      "a quorum needs a slow member: below level 5, or for lack of others")                        \
-    X(NEEDED_MEMBER, "members", "a change needs a full disk, or a faulty member below level 4")
+    X(NEEDED_SLOW, "members", "a quorum needs a slow member, for lack of others")                  \
+    X(NEEDED_MEMBER, "members", "a change needs a member whose disk is full")
 
 enum tn__allowance {
 #define TN_ALLOWANCE_ENUM(name, rule, reason) TN_ALLOWANCE_##name,

@@ -36,9 +36,8 @@ static bool has_old_roster(const struct tn__answer_judge *judge, const struct tn
 
 static bool allows_ignorance(const struct tn__answer_judge *judge, const struct tn__sight *sight)
 {
-    bool is_old = judge->world->processes[sight->process].level_used < TN_FEATURE_DELAYS;
     return TN_ALLOWS(judge->world, UNINFORMED,
-                     is_old || tn__world_stays_faulty(judge->world, sight->process));
+                     tn__world_stays_faulty(judge->world, sight->process));
 }
 
 /* ---- Pending changes ------------------------------------------------------------------------- */

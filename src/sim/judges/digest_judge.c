@@ -79,8 +79,7 @@ static tn_member_set find_sound(const struct tn__digest_judge *judge)
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         if (tn__world_runs(world, i) && tn__world_is_full(world, i) &&
             !tn__world_stays_faulty(world, i) && tn__world_serves(world, i, judge->group) &&
-            !tn__world_is_outside(world, i, judge->group) &&
-            world->processes[i].level_used >= TN_FEATURE_DIGESTS) {
+            !tn__world_is_outside(world, i, judge->group)) {
             sound |= 1U << i;
         }
     }

@@ -211,17 +211,15 @@ void tn__forward_trials_run(struct tn__world *world, struct tn__lock_clients *cl
                                     .lease_ns = tn__lock_trials_lease_time(world),
                                     .closed_ns = options->lease_ns / 4 * 5,
                                     .long_ns = 20 * options->lease_ns};
-    bool is_on = true;
     for (uint32_t process = 0; process < world->nodes_count; process++) {
         if (tn__lock_trials_is_voter(world, process) && !tn__world_is_witness(world, process)) {
             uint64_t place = tn__random_below(&trials.random, trials.voters_count + 1);
             trials.voters[trials.voters_count++] = trials.voters[place];
             trials.voters[place] = process;
-            is_on = is_on && world->processes[process].level_used >= TN_FEATURE_FORWARDING;
         }
     }
     bool lacks_relay = trials.voters_count == 2 && !are_linked(&trials, 0, 1);
-    if (!is_on || trials.voters_count < 2 || world->violations.count != 0 ||
+    if (trials.voters_count < 2 || world->violations.count != 0 ||
         TN_ALLOWS(world, NO_FORWARDING,
                   lacks_relay || !tn__lock_trials_has_ten_round_trips(world, options))) {
         return;

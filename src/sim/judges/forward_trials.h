@@ -1,5 +1,5 @@
-/* Tests that any member serves any lock, after fault injection has ended. They need the feature
- * level of forwarding, and two sound voters, and otherwise what lock_trials.h needs.
+/* Tests that any member serves any lock, after fault injection has ended. They need two sound
+ * voters, and otherwise what lock_trials.h needs.
  *
  *   lock.any     a renewal or a release at another member succeeds within one round trip. An
  *                acquire that is repeated there returns the same lock

@@ -75,8 +75,7 @@ static tn_member_set find_sound_voters(const struct trial *trial, uint32_t leade
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         uint32_t state = tn__world_log_status(world, i, trial->group).state;
         bool is_sound = state >= TN_LOG_STATE_FOLLOWER && state <= TN_LOG_STATE_UPDATING &&
-                        tn__world_runs(world, i) && is_prompt(trial, &world->processes[i]) &&
-                        world->processes[i].level_used >= TN_FEATURE_LAG_QUERIES;
+                        tn__world_runs(world, i) && is_prompt(trial, &world->processes[i]);
         if ((voters & tn__member_bit(i)) != 0 && !is_sound) {
             return 0;
         }
@@ -562,18 +561,15 @@ static void try_load_beside_lasting(const struct trial *trial)
 
 /* ---- Imposed faults -------------------------------------------------------------------------- */
 
-/* Members detect a bad link from feature level 4 on, and slowness from level 5 on. */
-static enum tn__fault pick_sickness(const struct trial *trial, uint32_t leader)
+static enum tn__fault pick_sickness(const struct trial *trial)
 {
     const enum tn__fault faults[] = {TN_FAULT_DISK_HANGS, TN_FAULT_LOSES_LONG, TN_FAULT_JAMMED};
     const enum tn__fault slow[] = {TN_FAULT_SLOW_WRITES, TN_FAULT_SLOW_UPLINK,
                                    TN_FAULT_SLOW_UPLINK};
-    uint32_t level = trial->world->processes[leader].level_used;
-    if (trial->times.tries_slow && level >= TN_FEATURE_DELAYS &&
-        tn__random_below(&trial->world->random, 4) != 0) {
+    if (trial->times.tries_slow && tn__random_below(&trial->world->random, 4) != 0) {
         return slow[tn__random_below(&trial->world->random, 3)];
     }
-    return faults[tn__random_below(&trial->world->random, level >= TN_FEATURE_GIVING_WAY ? 3 : 1)];
+    return faults[tn__random_below(&trial->world->random, 3)];
 }
 
 /* Could a majority commit without the leader? */
@@ -633,7 +629,7 @@ static void try_among_suspects(const struct trial *trial, tn_member_set former, 
     if (can_be_replaced(trial, leader, full) && has_spare_voter(trial, leader)) {
         struct writer writer =
             make_writer(trial, (uint32_t)__builtin_ctz(full & ~tn__member_bit(leader)));
-        enum tn__fault fault = pick_sickness(trial, leader);
+        enum tn__fault fault = pick_sickness(trial);
         impose(trial, fault, leader, &writer);
         if (fault == TN_FAULT_SLOW_UPLINK && (former >> leader & 1U) != 0) {
             outlast_suspicion(trial, leader, &writer);
@@ -678,7 +674,7 @@ static void try_sickness(const struct trial *trial)
         try_busy(trial, leader, full, &writer);
         return;
     }
-    enum tn__fault fault = pick_sickness(trial, leader);
+    enum tn__fault fault = pick_sickness(trial);
     uint64_t kind = has_best_priority(trial, leader) ? tn__random_below(&world->random, 3) : 0;
     if (trial->times.tries_slow && tn__random_below(&world->random, 2) == 0) {
         kind = 0; /* few slow worlds have a voter to spare */

@@ -156,8 +156,7 @@ static void judge_started(struct tn__lease_judge *judge, const struct tn__sight 
 /* inv.Q2 applies where lease times may differ. A member with a wrong directory does not vote. */
 static bool must_store_restart_wait(const struct tn__world_process *member)
 {
-    return member->data.disk != NULL && member->level_known >= TN_FEATURE_LEASE_TIMES &&
-           (member->mistakes & TN_MISTAKE_DIRECTORY) == 0;
+    return member->data.disk != NULL && (member->mistakes & TN_MISTAKE_DIRECTORY) == 0;
 }
 
 /* Does the process run on a wrong directory, while no member accepts it? If one does so later, the

@@ -117,12 +117,6 @@ static bool is_link_missing(const struct tn__lock_trials *trials)
     return is_missing;
 }
 
-static bool lacks_relay(const struct tn__lock_trials *trials)
-{
-    return is_link_missing(trials) &&
-           trials->world->processes[trials->voters[0]].level_used < TN_FEATURE_FORWARDING;
-}
-
 /* Check lock.prompt. Call this after each change of a client's state. */
 static void judge_promptness(struct tn__lock_trials *trials)
 {
@@ -207,8 +201,7 @@ static void judge_turn(struct tn__lock_trials *trials, uint32_t process)
                 other->overtaken[member] = 0;
             }
         } else if (trials->world->now > other->asked + 4 * trials->options.delay_ns &&
-                   ++other->overtaken[process] > OVERTAKEN_MAX &&
-                   !TN_ALLOWS(trials->world, NO_RELAY, lacks_relay(trials))) {
+                   ++other->overtaken[process] > OVERTAKEN_MAX) {
             tn__world_object(trials->world, other->process, "lock.turns",
                              "a member waits while another one grants the name %u times",
                              other->overtaken[process]);
@@ -399,18 +392,12 @@ void tn__lock_trials_race(struct tn__lock_trials *trials)
     end_trial(trials);
 }
 
-static bool may_starve(const struct tn__lock_trials *trials, const struct entrant *entrant)
-{
-    return lacks_relay(trials) && lacks_link(trials->world, entrant->process);
-}
-
 static const struct entrant *find_starved(const struct tn__lock_trials *trials)
 {
     for (uint32_t i = 0; i < trials->entrants_count; i++) {
         const struct entrant *entrant = &trials->entrants[i];
         if (entrant->is_waiting &&
-            trials->world->now > entrant->asked + TURN_LEASES * trials->options.lease_ns &&
-            !TN_ALLOWS(trials->world, NO_RELAY, may_starve(trials, entrant))) {
+            trials->world->now > entrant->asked + TURN_LEASES * trials->options.lease_ns) {
             return entrant;
         }
     }
@@ -421,9 +408,7 @@ static bool is_queue_over(const struct tn__lock_trials *trials)
 {
     bool have_had_turns = true;
     for (uint32_t i = 0; i < trials->entrants_count; i++) {
-        const struct entrant *entrant = &trials->entrants[i];
-        have_had_turns =
-            have_had_turns && (entrant->turns >= TURNS_EACH || may_starve(trials, entrant));
+        have_had_turns = have_had_turns && trials->entrants[i].turns >= TURNS_EACH;
     }
     return have_had_turns || find_starved(trials) != NULL;
 }

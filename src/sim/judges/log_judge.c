@@ -455,21 +455,17 @@ static void see_ready(struct tn__log_judge *judge, const struct tn__sight *sight
     }
 }
 
-/* S1. A version is a slot in a cluster that an older release has begun, so it may be a lost one. */
+/* S1. No version is one that a lost cluster has had. */
 static void judge_leader_version(struct tn__log_judge *judge, const struct tn__sight *sight,
                                  struct tn__judged_group *judged, uint64_t version)
 {
     if (version == 0) {
         return;
     }
-    const struct tn__world_process *process = &judge->world->processes[sight->process];
-    const struct tn__roster *roster = &process->replica->members.roster;
-    bool is_new_survivor =
-        roster->version == roster->founded && process->level_known >= TN_FEATURE_TAGGED_IDS;
     if (version != judged->leader_version) {
         BROKEN("S1", "it leads as version %" PRIu64 ", and version %" PRIu64 " leads", version,
                judged->leader_version);
-    } else if (version <= judged->lost_version && (is_new_survivor || version > judged->replayed)) {
+    } else if (version <= judged->lost_version) {
         BROKEN("S1", "it leads as version %" PRIu64 ", and a lost cluster had version %" PRIu64,
                version, judged->lost_version);
     }
@@ -646,9 +642,7 @@ void tn__log_judge_readers(struct tn__log_judge *judge)
             enum tn__slot_effect effect = tn__replica_slot_effect(replica, group->key, slot);
             bool was_skipped =
                 tn__judged_slot_at(judge, group->key, slot)->told != TN__LOG_ANSWER_EXECUTED;
-            if (effect == (was_skipped ? TN_SLOT_EXECUTED : TN_SLOT_SKIPPED) &&
-                !TN_ALLOWS(world, OLD_CHECKPOINT,
-                           world->options.level < TN_FEATURE_CHECKPOINT_SLOTS)) {
+            if (effect == (was_skipped ? TN_SLOT_EXECUTED : TN_SLOT_SKIPPED)) {
                 tn__world_object(world, process, "K4",
                                  "a reader of group %u sees " SLOT " otherwise than its machine", g,
                                  slot);

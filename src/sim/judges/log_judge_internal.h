@@ -55,7 +55,6 @@ struct tn__judged_skip {
     const struct tn__judged_client *clients;
     uint32_t clients_count;
     uint64_t reserved_upto;
-    uint32_t level;
     uint64_t recorded_in;
     uint32_t window_slots;
     uint32_t mode;
@@ -194,7 +193,6 @@ struct tn__judged_group {
     struct tn__judged_client *clients;
     uint32_t clients_count;
     uint64_t reserved_upto; /* N4: the highest id that a program can't choose */
-    uint32_t level;         /* the highest feature level of an envelope */
     struct tn__judged_configuration configurations[TN__JUDGED_CONFIGURATIONS_MAX];
     uint32_t configurations_count;
     uint32_t founded_by;  /* G5: by the members of this version; 0: not yet, or by the options */

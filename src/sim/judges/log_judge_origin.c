@@ -136,7 +136,6 @@ static void replay_skip(struct tn__log_judge *judge, struct tn__judged_group *gr
     group->replayed = skip->to;
     group->leader_version = group->leader_token = 0;
     group->configurations[0].version = judge->first.version;
-    group->level = skip->level;
     group->recorded_in = skip->recorded_in;
     group->window_slots = skip->window_slots;
     group->mode = skip->mode;
@@ -170,7 +169,6 @@ static void follow_ended_ids(struct tn__judged_group *group, const struct tn__on
  * requests, and the record of the window and the mode (G7). */
 static void follow_choices(struct tn__judged_group *group, const struct tn__system_state *system)
 {
-    group->level = system->level;
     if (group->origin.is_ahead) {
         follow_ended_ids(group, &system->once);
     }
@@ -196,19 +194,11 @@ static void add_skip(struct tn__log_judge *judge, struct tn__judged_group *group
                                      .clients = clients,
                                      .clients_count = group->clients_count,
                                      .reserved_upto = group->reserved_upto,
-                                     .level = group->level,
                                      .recorded_in = group->recorded_in,
                                      .window_slots = group->window_slots,
                                      .mode = group->mode};
     group->origin.decided = slot;
     replay_skip(judge, group, skip);
-}
-
-/* Below this level a machine that is ahead may have other values than the log. The entries after it
- * are then dropped, since they may not follow from its state. */
-static bool may_end_with_machine(const struct tn__judged_group *group)
-{
-    return group->origin.is_ahead && group->level < TN_FEATURE_LOG_FIRST;
 }
 
 /* Replay what the survivor's log has in the next slot. An earlier start may have written that slot,
@@ -242,8 +232,7 @@ void tn__judge_skip(struct tn__log_judge *judge, const struct tn__sight *sight, 
     uint64_t last = slot - tn__world_first_slot(slot) + tn__world_first_slot(group->replayed);
     while (group->replayed < last && replay_next_kept(judge, sight, group)) {
     }
-    if (group->replayed < group->origin.kept_min &&
-        !TN_ALLOWS(judge->world, MACHINE_AHEAD, may_end_with_machine(group))) {
+    if (group->replayed < group->origin.kept_min) {
         BROKEN("G4.kept", SLOT " of group %u is lost", group->origin.kept_min, sight->group);
     }
     if (sight->system != NULL) {

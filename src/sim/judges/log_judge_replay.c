@@ -50,17 +50,12 @@ static void register_client(struct tn__judged_group *group, uint64_t id, uint64_
     group->reserved_upto = UINT64_MAX;
 }
 
-/* N4: the oldest results go, and at level 1 their clients and all that were idle longer. */
+/* N4: the oldest results go. */
 static void bound_results(struct tn__judged_group *group, uint32_t bytes_max)
 {
     struct tn__judged_client *idlest;
     while (count_clients(group, CLIENT_WITH_RESULT, &idlest) * sizeof(idlest->answer) > bytes_max) {
-        if (group->level >= TN_FEATURE_DROPPED_RESULTS) {
-            idlest->has_result = false;
-        } else {
-            (void)count_clients(group, CLIENT_REGISTERED, &idlest);
-            *idlest = group->clients[--group->clients_count];
-        }
+        idlest->has_result = false;
     }
 }
 
@@ -106,9 +101,7 @@ static bool is_current(struct tn__judged_group *group, struct tn__judged_slot *s
 /* N4: not an id that a registration may have given, even in a lost slot. */
 static bool may_be_chosen(const struct tn__judged_group *group, uint64_t id)
 {
-    bool may_have_tag = group->level >= TN_FEATURE_TAGGED_IDS && tn__once_id_is_tagged(id);
-    return group->level >= TN_FEATURE_CHOSEN_IDS &&
-           (may_have_tag ? group->reserved_upto == 0 : id > group->reserved_upto);
+    return tn__once_id_is_tagged(id) ? group->reserved_upto == 0 : id > group->reserved_upto;
 }
 
 /* N4: an id has its effect once. */
@@ -267,8 +260,6 @@ static void reconfigure(struct tn__log_judge *judge, struct tn__judged_group *gr
         group->recorded_in = number;
         group->window_slots = value->window_slots;
         group->mode = value->mode;
-        group->level =
-            TN_FEATURE_GROUP_SETTINGS > group->level ? TN_FEATURE_GROUP_SETTINGS : group->level;
     }
     if (value->version < judge->first.version || number <= group->origin.decided) {
         /* G4: the survivor votes in place of the lost members. */
@@ -310,7 +301,6 @@ void tn__judge_replay_value(struct tn__log_judge *judge, const struct tn__sight 
     if (value->kind == TN_LOG_VALUE_PAYLOAD) {
         const uint8_t *bytes = kept.bytes;
         uint32_t lead = tn__log_envelope_read(&envelope, bytes, value->bytes);
-        group->level = lead > 0 && envelope.level > group->level ? envelope.level : group->level;
         if (tn__world_decides_members(&judge->world->options, sight->group)) {
             note_members(judge, bytes + lead, value->bytes - lead);
         } else if (lead > 0 && envelope.machine == TN_MACHINE_SYSTEM) {
@@ -318,7 +308,7 @@ void tn__judge_replay_value(struct tn__log_judge *judge, const struct tn__sight 
             slot->answer = tn__once_id(envelope.cluster_tag, number);
             register_client(group, slot->answer, number, judge->world->options.once_max);
         } else if (lead > 0 && envelope.machine == TN_MACHINE_DIGESTS) {
-            tn_assert(envelope.level >= TN_FEATURE_DIGESTS); /* digest_judge.h has the rest */
+            /* digest_judge.h judges these. */
         } else if (lead > 0 && envelope.machine == TN_MACHINE_MASTER) {
             replay_leader_record(group, envelope.cluster_tag, tn__get_u64(bytes + lead));
         } else if (lead > 0 &&
@@ -443,14 +433,13 @@ static struct tn__judged_slot *find_registration(struct tn__log_judge *judge, ui
 }
 
 /* N4: no client of a lost cluster can have this id. That cluster may have got further than its
- * survivor knows, so any slot may have been an id. Only other members can hold the level back. */
+ * survivor knows, so any slot may have been an id. */
 static void judge_lost_ids(struct tn__log_judge *judge, const struct tn__sight *sight, uint64_t id)
 {
     const struct tn__world_process *process = &judge->world->processes[sight->process];
     const struct tn__roster *roster = &process->replica->members.roster;
     if (!tn__once_id_is_tagged(id)) {
-        if (roster->founded > 1 && roster->version == roster->founded &&
-            process->level_known >= TN_FEATURE_TAGGED_IDS) {
+        if (roster->founded > 1) {
             BROKEN("N4", "a survivor gives the id %" PRIu64 ", which may be a lost one", id);
         }
         return;

@@ -175,8 +175,7 @@ static bool is_informed(const struct tn__members_truth *truth, uint32_t observer
 uint32_t tn__truth_unsound(const struct tn__members_truth *truth, uint32_t observer, uint32_t group)
 {
     const struct tn__truth_process *own = &truth->processes[observer];
-    bool gets_reports = is_informed(truth, observer) &&
-                        truth->world->processes[observer].level_used >= TN_FEATURE_DELAYS;
+    bool gets_reports = is_informed(truth, observer);
     uint32_t unsound = 0;
     for (uint32_t i = 0; i < TN_TRUTH_IDS_MAX; i++) {
         unsound |= has_lasted(truth, own->apart_since[i], TN_TRUTH_APART_NS) ? 1U << i : 0;
@@ -307,8 +306,7 @@ uint32_t tn__truth_slow(const struct tn__members_truth *truth, uint32_t observer
     const struct tn__true_group decided = tn__truth_group(truth, group);
     uint32_t quick = ~tn__truth_doubtful(truth, observer, group);
     uint32_t slow = 0;
-    if (world->processes[observer].level_used < TN_FEATURE_DELAYS ||
-        tn__world_stays_faulty(world, observer) || !tn__truth_is_majority(quick, decided.voters) ||
+    if (tn__world_stays_faulty(world, observer) || !tn__truth_is_majority(quick, decided.voters) ||
         !tn__truth_is_majority(quick, decided.log_voters)) {
         return 0;
     }
@@ -485,12 +483,12 @@ static void see_stored(struct tn__members_truth *truth, const struct tn__sight *
         slot != 0 ? tn__truth_bit(truth->world->processes[sight->process].id) : 0;
 }
 
-/* A step may rely on a slow member below the level of delays, or if a log has no majority of
- * unimpaired voters. A group on some members can also lose that majority to a later fault. */
+/* A step may rely on a slow member if a log has no majority of unimpaired voters. A group on some
+ * members can also lose that majority to a later fault. */
 static void see_cluster_proposal(struct tn__members_truth *truth, uint32_t proposer)
 {
     const struct tn__world *world = truth->world;
-    uint32_t needed = world->processes[proposer].level_used < TN_FEATURE_DELAYS ? UINT32_MAX : 0;
+    uint32_t needed = 0;
     for (uint32_t g = 0; g < world->options.groups_count; g++) {
         const struct tn__true_group group = tn__truth_group(truth, g);
         uint32_t impaired = tn__truth_impaired(truth, proposer, g, UINT32_MAX);

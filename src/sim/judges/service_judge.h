@@ -95,8 +95,7 @@
     X(MEMBERS, 480, "a client gets the list of members")                                           \
     X(STATUS, 400, "a client gets a member's status")                                              \
     X(MOVED, 25, "a client moves the leader")                                                      \
-    X(BACKUP, 380, "a client gets a whole backup")                                                 \
-    X(RISEN, 20, "the store's feature level rises")
+    X(BACKUP, 380, "a client gets a whole backup")
 
 enum tn__served {
 #define TN_SERVED_ENUM(name, floor, sentence) TN_SERVED_##name,

@@ -39,7 +39,7 @@ struct tn__judged_state {
     uint64_t lease_limit;  /* leases of the test user; 0: the default applies */
     uint64_t secret;       /* the first bytes of the one that signs tokens; 0: none */
     uint64_t secret_tag;
-    uint64_t certificates; /* the ids that count, as a set. 0 stands for those without an id */
+    uint64_t certificates; /* the ids that count, as a set */
     uint64_t revoked;      /* those that have counted */
     uint8_t password;
     bool has_auth;
@@ -180,7 +180,7 @@ struct tn__judged_lease {
      * count. */
     tn_time learned_by;
     /* The number of renewals without a response. They may still take effect until the cluster is
-     * steady (no faults, a stable leader), or as a command in the log. */
+     * steady (no faults, a stable leader). */
     int32_t unanswered;
     /* Time without a leader does not count towards a TTL. This is an upper bound on the time that
      * the lease has gained in that way since `touched_at`. */
@@ -189,8 +189,6 @@ struct tn__judged_lease {
     tn_time held_at;
     tn_node_id holders[TN_WORLD_NODES_MAX];
     struct tn__judged_renewal recorded[TN_WORLD_NODES_MAX]; /* by place: the latest one */
-    /* When a command last renewed it. A member that has not learned the feature level sends one. */
-    tn_time logged_at;
     uint64_t ending_term; /* the latest term whose leader has proposed the end; 0: none */
 };
 
@@ -217,10 +215,6 @@ struct tn__judged_member {
     tn_time led_at;    /* when the member last knew a leader, started, or resumed from a pause */
     /* When the member's store was last reset by a restart or loaded from a checkpoint. */
     tn_time replaced_at;
-    /* After a restart or a checkpoint load, the member catches up on the commands that were already
-     * committed at `replaced_at`. This is when it last executed such a command. Replaying a lease's
-     * grant can restart its TTL. */
-    tn_time replayed_at;
     tn_time majority_at; /* when the member sent its latest HOLD that a majority has answered */
 };
 
@@ -374,10 +368,8 @@ void tn__judge_new_revision(struct tn__service_judge *judge, const struct tn__ju
  * NULL if there is none. */
 struct tn__judged_lease *tn__judged_find_lease(const struct tn__service_judge *judge, int64_t id,
                                                uint32_t from, uint32_t to);
-/* At feature level 1, renewals are commands, and outages count against the TTL. */
-bool tn__judged_is_renewed_by_log(const struct tn__service_judge *judge, uint32_t state);
 /* The minimum time for which the lease must last, on the simulator's global clock. It allows for
- * the granularity and drift of the members' clocks. */
+ * the granularity of the members' clocks. */
 tn_time tn__judged_lifetime_min(const struct tn__service_judge *judge,
                                 const struct tn__judged_lease *lease);
 /* Record a lease that the most recently executed command has granted. */
@@ -387,9 +379,6 @@ void tn__judge_lease_granted(struct tn__service_judge *judge, int64_t id, int64_
  * recovered from its disk as committed, or that were committed before it joined. */
 void tn__judge_grants_learned(struct tn__service_judge *judge, uint64_t first, uint64_t last);
 void tn__judge_lease_ended(struct tn__service_judge *judge, int64_t id, bool has_expired);
-/* The most recently executed command has renewed these leases. */
-void tn__judge_leases_renewed(struct tn__service_judge *judge,
-                              const struct tn__kv_renewals *renewals);
 /* A frame has arrived. */
 void tn__judge_slow_renewals(struct tn__service_judge *judge, const struct tn__sight *sight);
 /* Record a lease renewal that a client sends. */

@@ -1,12 +1,5 @@
 /* The invariant checker of the simulated etcd server: leases. A lease ends when any member first
- * knows that the slot which ends it is committed.
- *
- * Below the feature level TN_FEATURE_HELD_RENEWALS, renewals are stored in the log, and the
- * guarantees are weaker than with in-memory renewals. A member that restarts counts the TTL from
- * the start again. A member does not store a renewal within TN_KV_GRACE_NS of the previous one. To
- * make up for that, the leader expires each lease TN_KV_GRACE_NS late. The member's and the
- * leader's clocks may drift apart, so that delay may fall slightly short. */
-#include "common/node_base/feature_level.h"
+ * knows that the slot which ends it is committed. */
 #include "node/etcd/etcd_note.h"
 #include "sim/judges/service_judge_internal.h"
 #include "paxos/wire/frame.h"
@@ -89,23 +82,6 @@ static void touch_by_earlier_renewals(struct tn__service_judge *judge, int64_t i
     }
 }
 
-/* A command can wait at its member for seconds after its client has gone, for example behind
- * forwards that have no answer (N4). It renews the leases when it is executed. */
-void tn__judge_leases_renewed(struct tn__service_judge *judge,
-                              const struct tn__kv_renewals *renewals)
-{
-    for (size_t i = 0; i < renewals->leases.count; i++) {
-        int64_t id = renewals->leases.at[i].id;
-        struct tn__judged_lease *lease = tn__judged_find_lease(judge, id, judge->last, judge->last);
-        if (lease != NULL) {
-            lease->logged_at = judge->world->now;
-        }
-        if (lease != NULL && lease->unanswered > 0) {
-            touch(judge, id, judge->world->now, 0);
-        }
-    }
-}
-
 /* A renewal can wait in a slow uplink long after its client has gone. It renews the leases when it
  * reaches the leader. */
 void tn__judge_slow_renewals(struct tn__service_judge *judge, const struct tn__sight *sight)
@@ -133,22 +109,11 @@ void tn__judge_slow_renewals(struct tn__service_judge *judge, const struct tn__s
 
 /* ---- No lease expires early ------------------------------------------------------------------ */
 
-bool tn__judged_is_renewed_by_log(const struct tn__service_judge *judge, uint32_t state)
-{
-    return judge->states[state].level < TN_FEATURE_HELD_RENEWALS;
-}
-
 tn_time tn__judged_lifetime_min(const struct tn__service_judge *judge,
                                 const struct tn__judged_lease *lease)
 {
     const struct tn__world_clock *clock = &judge->world->processes[0].clock;
-    uint32_t drift = judge->world->options.lease.drift_ppm;
-    tn_time ttl = (tn_time)lease->ttl * TN_SECOND - 2 * clock->granularity;
-    if (!tn__judged_is_renewed_by_log(judge, lease->granted)) {
-        return ttl - TN_MICROSECOND;
-    }
-    return ttl + TN_KV_GRACE_NS * MILLION / (MILLION + drift) -
-           tn__judged_real_span(judge, TN_KV_GRACE_NS);
+    return (tn_time)lease->ttl * TN_SECOND - 2 * clock->granularity - TN_MICROSECOND;
 }
 
 /* The earliest time, on the simulator's global clock, at which this client lease may expire. Each
@@ -172,7 +137,7 @@ static void judge_early(struct tn__service_judge *judge, const struct tn__judged
         time_of(judge, lease->ended) < lease->promised_at + tn__judged_lifetime_min(judge, lease)) {
         LEASE_BREAKS("lease.P1", "has ended at %" PRIu64 " ns, and was promised at %" PRIu64,
                      time_of(judge, lease->ended), lease->promised_at);
-    } else if (lease->has_expired && !tn__judged_is_renewed_by_log(judge, lease->granted) &&
+    } else if (lease->has_expired &&
                time_of(judge, lease->ended) < end_beside_outages(judge, lease)) {
         LEASE_BREAKS("lease.P4", "has ended at %" PRIu64 " ns, but outages leave it until %" PRIu64,
                      time_of(judge, lease->ended), end_beside_outages(judge, lease));
@@ -243,10 +208,6 @@ static tn_time ttls_restarted_at(const struct tn__service_judge *judge)
     /* Voters that have neither restarted nor loaded a checkpoint since faults stopped, and so still
      * know when each lease was renewed. The leader need not reach a faulty one. */
     tn_member_set sure = voters & ~world->lasting;
-    if (tn__judged_is_renewed_by_log(judge, judge->last)) {
-        const struct tn__judged_member *leader = &judge->members[judge->leader];
-        return tn__larger(leader->replaced_at + judge->command_ns, leader->replayed_at);
-    }
     tn_time queried_at = judge->steady_at + AGE_QUERY_ELECTIONS * tn__judged_election(judge);
     bool is_leader_sure = judge->members[judge->leader].replaced_at < judge->calm_at;
     tn_time held_at = 0; /* X7: for a witness, each lease is as young as its last HOLD */

@@ -231,11 +231,6 @@ static bool agrees(struct tn__service_judge *judge, struct tn__kv *kv, uint32_t 
     case TN_KV_RAISE_TO_FLOOR:
         follow_floor(model, kv, request);
         return tn__judged_has_keys_of(judge, kv, model->revision);
-    case TN_KV_LEASE_RENEW:
-        if (result.at[0] == TN_ETCD_ERROR_NONE) {
-            tn__judge_leases_renewed(judge, request);
-        }
-        return true;
     default:
         if (result.at[0] == TN_ETCD_ERROR_NONE) {
             tn__judge_rights_changed(judge, command, request);
@@ -252,7 +247,7 @@ static struct tn__judged_state *add_state(struct tn__service_judge *judge,
     judge->states = tn__grown(judge->states, judge->last + 1, sizeof(judge->states[0]));
     struct tn__judged_state *state = &judge->states[++judge->last];
     *state = state[-1];
-    judge->world->counts.served[TN_SERVED_RISEN] +=
+    judge->world->counts.changes[TN_CHANGE_STORE_RISEN] +=
         state->level != 0 && state->level < sight->stored->level;
     state->slot = sight->word;
     state->level = sight->stored->level;
@@ -312,10 +307,6 @@ void tn__judge_stored(struct tn__service_judge *judge, const struct tn__sight *s
         execute_first(judge, sight);
     }
     const struct tn__judged_state *state = &judge->states[tn__judged_state_at(judge, sight->word)];
-    struct tn__judged_member *member = &judge->members[sight->process];
-    if (judge->committed_at[sight->word] <= member->replaced_at) {
-        member->replayed_at = sight->real;
-    }
     if (state->slot != sight->word || tn__span_compare(state->result, sight->stored->result) != 0) {
         STORE_BREAKS("store", "another result than that of slot %" PRIu64 " elsewhere",
                      state->slot);

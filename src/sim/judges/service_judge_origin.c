@@ -75,11 +75,8 @@ void tn__judge_new_revision(struct tn__service_judge *judge, const struct tn__ju
     int64_t lowest = has_events ? changes->events.at[0].kv->mod_revision : header->revision;
     if (header->revision > judge->shown_revision) {
         judge->shown_revision = header->revision;
-        /* Only a world that begins at the level of the high floor may have long revisions. */
-        bool may_be_long = judge->world->options.level == TN_FEATURE_REVISION_FLOOR;
-        if (header->revision >= tn__revision_floor(tn__world_next_ceiling(judge->world, 0),
-                                                   TN_FEATURE_LOW_FLOOR,
-                                                   may_be_long ? header->revision : 0)) {
+        if (header->revision >=
+            tn__revision_floor(tn__world_next_ceiling(judge->world, 0), TN_FEATURE_LOW_FLOOR, 0)) {
             CALL_BREAKS("G4.revision",
                         "revision %" PRId64 " would fall if an old backup were restored now",
                         header->revision);

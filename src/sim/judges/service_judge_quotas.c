@@ -2,7 +2,6 @@
  *
  * A member decides by its own state, which may lag. So it may accept a request that fits in any
  * state since the call reached it. It may refuse only by a state in the call's window. */
-#include "common/node_base/feature_level.h"
 #include "server/etcd/operator_messages.h"
 #include "sim/judges/service_judge_internal.h"
 
@@ -33,8 +32,7 @@ static uint64_t count_user_leases(const struct tn__service_judge *judge, uint32_
 void tn__judge_lease_user(struct tn__service_judge *judge, const struct tn__kv_client *client)
 {
     const struct tn__judged_state *state = &judge->states[judge->last];
-    judge->leases[judge->leases_count - 1].has_user =
-        state->has_auth && state->level >= TN_FEATURE_QUOTAS && is_test_user(client->user);
+    judge->leases[judge->leases_count - 1].has_user = state->has_auth && is_test_user(client->user);
 }
 
 void tn__judge_quotas_changed(struct tn__service_judge *judge, uint32_t command,

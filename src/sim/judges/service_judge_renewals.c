@@ -39,8 +39,7 @@ static struct tn__judged_lease *lease_at(const struct tn__service_judge *judge, 
                                          uint64_t slot)
 {
     uint32_t state = tn__judged_state_at(judge, slot);
-    struct tn__judged_lease *lease = tn__judged_find_lease(judge, id, state, state);
-    return lease != NULL && !tn__judged_is_renewed_by_log(judge, lease->granted) ? lease : NULL;
+    return tn__judged_find_lease(judge, id, state, state);
 }
 
 static struct tn__judged_question *find_question(const struct tn__service_judge *judge,
@@ -122,8 +121,7 @@ void tn__judge_note_taken(struct tn__service_judge *judge, const struct tn__sigh
 void tn__judge_acknowledged(struct tn__service_judge *judge, const struct tn__judged_call *call,
                             struct tn__judged_lease *lease, tn_time sent_at)
 {
-    if (tn__judged_is_renewed_by_log(judge, lease->granted) || lease->logged_at >= sent_at ||
-        had_only_voter(judge, sent_at)) {
+    if (had_only_voter(judge, sent_at)) {
         return;
     }
     if (lease->held_at < sent_at) {

@@ -5,7 +5,6 @@
 
 #include "common/base/assert.h"
 #include "common/base/bytes.h"
-#include "common/node_base/feature_level.h"
 #include "server/kv/kv_secret.h"
 #include "server/service/etcd_internal.h"
 #include "server/kv/kv_certificates.h"
@@ -43,15 +42,14 @@ static void change_secret(struct tn__service_judge *judge, uint32_t command, con
                !(picked->keeps_equal_tag && picked->tag == state->secret_tag)) {
         judge->world->counts.served[TN_SERVED_NEW_SECRET] += state->secret_tag != 0;
         set_secret(state, picked->secret, picked->tag);
-    } else if (command == TN_KV_RAISE && state->level >= TN_FEATURE_NEW_SECRETS) {
+    } else if (command == TN_KV_RAISE) {
         set_secret(state, (struct tn__span){0}, 0);
     }
 }
 
 static bool has_signed(const struct tn__judged_state *state, uint64_t secret)
 {
-    return state->has_auth && state->secret == secret &&
-           (state->secret_tag != 0 || state->level < TN_FEATURE_NEW_SECRETS);
+    return state->has_auth && state->secret == secret && state->secret_tag != 0;
 }
 
 void tn__judge_rights_changed(struct tn__service_judge *judge, uint32_t command,
@@ -71,7 +69,6 @@ void tn__judge_rights_changed(struct tn__service_judge *judge, uint32_t command,
         state->has_auth = command == TN_KV_AUTH_ENABLE;
     } else if (command == TN_KV_USER_ADD) {
         set_password(state, added->name, added->hashed_password);
-        state->certificates |= is_user(added->name) && state->level < TN_FEATURE_CERTIFICATES;
     } else if (command == TN_KV_CERTIFICATE_ISSUE) {
         state->certificates |= UINT64_C(1) << certificate->id;
     } else if (command == TN_KV_CERTIFICATE_REVOKE) {
@@ -192,19 +189,6 @@ bool tn__judged_is_revoked(const struct tn__judged_state *state, const struct tn
            call->method->answered != tn__judge_health;
 }
 
-/* A revocation holds at a member once that has applied it. Its place in the log also decides about
- * the writes of the other members, unless they have not reached its feature level. */
-static bool refuses_certificate(const struct tn__service_judge *judge,
-                                const struct tn__judged_state *state,
-                                const struct tn__judged_call *call)
-{
-    const struct tn__judged_state *own =
-        &judge->states[tn__judged_state_at(judge, call->stream->begun_slot)];
-    bool is_unaware =
-        own->level < TN_FEATURE_CERTIFICATES && call->stream->options.certificate.id == 0;
-    return tn__judged_is_revoked(state, call) && !(is_unaware && (state->revoked & 1U) != 0);
-}
-
 static bool allows(const struct tn__judged_state *state, const struct tn__judged_login *login,
                    enum tn__judged_need need)
 {
@@ -220,7 +204,7 @@ void tn__judge_allowed(struct tn__service_judge *judge, const struct tn__judged_
                        enum tn__judged_need need, uint32_t from, uint32_t to)
 {
     uint32_t i = from;
-    while (i <= to && (refuses_certificate(judge, &judge->states[i], call) ||
+    while (i <= to && (tn__judged_is_revoked(&judge->states[i], call) ||
                        !allows(&judge->states[i], &call->login, need))) {
         i++;
     }
@@ -274,22 +258,12 @@ static bool may_be_anonymous(const struct tn__judged_call *call, bool was_off)
     return call->login.token.count == 0 || was_off;
 }
 
-/* The call's member uses a feature level before the store's log has an entry of it. The member may
- * have crashed since it sent the response. */
-static bool has_risen(const struct tn__service_judge *judge, const struct tn__judged_call *call)
-{
-    uint32_t process = call->stream->options.process;
-    return judge->world->processes[process].level_used >= TN_FEATURE_NEW_SECRETS;
-}
-
-/* Tokens end with a new password or secret, when authentication is enabled anew, and at the feature
- * level from which a secret needs a tag. */
+/* Tokens end with a new password or secret, and when authentication is enabled anew. */
 static bool may_have_old_token(const struct tn__service_judge *judge,
                                const struct tn__judged_call *call)
 {
     const struct tn__judged_state *state = &judge->states[call->to];
-    bool lacks_tag = state->secret_tag == 0 && has_risen(judge, call);
-    return call->login.token.count > 0 && (state->logins > call->login.logins || lacks_tag);
+    return call->login.token.count > 0 && state->logins > call->login.logins;
 }
 
 static bool has_all_permissions(const struct tn__judged_state *state)

@@ -28,12 +28,6 @@ struct tn__spread_judge {
 
 /* ---- The preference -------------------------------------------------------------------------- */
 
-static bool has_option(const struct tn__world *world, uint32_t process, uint32_t group)
-{
-    return tn__world_spreads(&world->options, process, group) &&
-           world->processes[process].level_used >= TN_FEATURE_LAG_QUERIES;
-}
-
 static tn_member_set find_full_voters(const struct tn__world *world, uint32_t group,
                                       uint32_t leader)
 {
@@ -56,7 +50,7 @@ static uint32_t find_preferred(const struct tn__world *world, uint32_t group, ui
 {
     const struct tn__roster *roster = tn__world_roster(world, leader);
     tn_member_set left = find_full_voters(world, group, leader);
-    if (left == 0 || !has_option(world, leader, group)) {
+    if (left == 0 || !tn__world_spreads(&world->options, leader, group)) {
         return TN_WORLD_NONE;
     }
     for (uint32_t skipped = group % tn__members_in(left); skipped > 0; skipped--) {
@@ -142,7 +136,7 @@ static void follow_group(struct tn__spread_judge *judge, const struct tn__sight 
     tn_node_id successor = find_successor(process, group->key);
     if (successor != 0 && !progress->is_leaving && sight->word == TN_EVENT_FRAME) {
         judge->yields[index]++;
-        if (has_option(judge->world, sight->process, index)) {
+        if (tn__world_spreads(&judge->world->options, sight->process, index)) {
             judge_yield(judge, sight->process, index, successor);
         }
     }
@@ -211,7 +205,8 @@ static bool needs_leader(const struct tn__world *world, uint32_t group)
 {
     bool needs = false;
     for (uint32_t i = 0; i < world->nodes_count; i++) {
-        needs |= has_option(world, i, group) && is_voter_of_leased(world, i, group);
+        needs |=
+            tn__world_spreads(&world->options, i, group) && is_voter_of_leased(world, i, group);
     }
     return needs;
 }

@@ -1,7 +1,6 @@
 /* See stall_judge.h. */
 #include "sim/judges/stall_judge.h"
 
-#include "common/node_base/feature_level.h"
 #include "common/base/numbers.h"
 #include "common/base/random.h"
 #include "paxos/lease/quorum.h"
@@ -103,9 +102,7 @@ static bool find_leader_to_stall(struct stall_trial *trial)
     const struct tn__world *world = trial->world;
     trial->sick = find_owner(world, trial->group);
     return world->violations.count == 0 && trial->sick != TN_WORLD_NONE &&
-           !tn__world_stays_faulty(world, trial->sick) &&
-           world->processes[trial->sick].level_used >= TN_FEATURE_STRETCHING &&
-           can_others_lead(trial);
+           !tn__world_stays_faulty(world, trial->sick) && can_others_lead(trial);
 }
 
 void tn__stall_judge_try(struct tn__world *world, struct tn__faults *faults, tn_time lease_ns)

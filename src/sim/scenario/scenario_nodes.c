@@ -120,7 +120,6 @@ static void read_changes(struct tn__story *story, struct tn__world_options *opti
     snprintf(options->founders[0], sizeof(options->founders[0]), "%s", founders);
     options->changes = options->moves_groups = 1;
     options->single_message = options->unchecked = 0;
-    options->level = TN_FEATURE_LEVEL;
     options->groups_count = 2;
     options->modes[0] = TN_LOG_MODE_LEASED;
     options->modes[1] = TN_LOG_MODE_FREE;
@@ -155,7 +154,6 @@ void tn__story_do_cluster(struct tn__story *story)
         read_changes(story, &options);
     } else if (story->has_leases) {
         options.lease = read_lease(story);
-        options.level = (uint32_t)tn__story_number(story, "level", TN_FEATURE_LEVEL, 0);
     }
     if (log != NULL && story->has_changes) {
         REFUSE("spare= brings its own log: leave out log=");

@@ -68,6 +68,7 @@ enum tn__scope {
     X(FORMER_DATABASE, RECOVERY, 0, "a newcomer is refused for a database of the lost cluster")    \
     X(DOWNGRADED, UPGRADES, 1, "a member goes back to its former program")                         \
     X(LEVEL_STORED, UPGRADES, 220, "a member stores a higher feature level")                       \
+    X(STORE_RISEN, UPGRADES, 0, "the store's feature level rises")                                 \
     X(DISCONNECTED, MEMBERS, 15, "a silent connection ends")                                       \
     X(BESIDE_LASTING, VOTERS, 150, "the voters of leases change beside a lasting fault")           \
     X(RETIMED, TIMES, 400, "a member begins to use another lease time")                            \

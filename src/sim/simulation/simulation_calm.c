@@ -1,6 +1,7 @@
 /* The beginning and the end of a run in a calm world. */
 #include "sim/calm/calm_operator.h"
 #include "sim/calm/disk_judge.h"
+#include "sim/calm/majority_judge.h"
 #include "sim/calm/source_judge.h"
 #include "sim/calm/space_judge.h"
 #include "sim/judges/progress_judge.h"
@@ -38,6 +39,33 @@ static bool have_calls_ended(const struct tn__simulation *simulation)
     return open == 0;
 }
 
+static bool are_checkpoints_saved(const struct tn__simulation *simulation)
+{
+    const struct tn__world *world = simulation->world;
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        for (uint32_t g = 0; g < world->options.groups_count; g++) {
+            if (world->processes[i].jobs[TN_JOB_SAVE + g].at != 0) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+/* The trial begins when no log can wait for a program's hold any more (K3). Afterwards a slow link
+ * must first carry what is queued for it, and then a copy and the log after that. */
+static void try_faulty_member(struct tn__simulation *simulation)
+{
+    run_for(simulation, simulation->world->options.grace_ns);
+    await(simulation, PATIENCE_NS, are_checkpoints_saved, "space.ends",
+          "the checkpoints do not end after the last write");
+    if (!has_failed(simulation)) {
+        tn__majority_judge_try(simulation->world, simulation->logs);
+        tn_maybe(comes_true(simulation, 10 * PATIENCE_NS, tn__simulation_are_equal));
+        tn__simulation_await_equality(simulation, tn__simulation_are_equal, "converged");
+    }
+}
+
 void tn__simulation_end_calm(struct tn__simulation *simulation)
 {
     /* A slow machine may have to replay the whole log, before and after one more restart. */
@@ -54,4 +82,7 @@ void tn__simulation_end_calm(struct tn__simulation *simulation)
     tn__progress_judge_try(simulation->progress, patience, 2 * TN_SECOND);
     tn__simulation_await_equality(simulation, tn__simulation_are_equal, "converged");
     tn__simulation_try_spreading(simulation, 0);
+    if (simulation->space_judge != NULL) {
+        try_faulty_member(simulation);
+    }
 }

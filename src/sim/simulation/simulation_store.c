@@ -75,6 +75,9 @@ static void stop_member(struct tn__simulation *simulation, uint32_t process)
 void tn__simulation_restart_member(struct tn__simulation *simulation, uint32_t process)
 {
     stop_member(simulation, process);
+    if (simulation->world->processes[process].has_left) {
+        return; /* the operator may remove a member during the trials */
+    }
     tn_assert(tn__world_start(simulation->world, process) == TN_OK);
     connect_restarted(simulation->world, process);
 }

@@ -4,7 +4,7 @@
  *                off (P3)
  *   write.slow   a write gets its result if a commit takes less than half of a round (O14)
  *   write.calm   without a fault each write gets its result, also while one member after the other
- *                restarts with a release that has sessions, or has none
+ *                restarts
  *
  * Two more trials repeat a write after checkpoints and at a full quota, for write_judge.h. */
 #include "common/base/assert.h"
@@ -141,7 +141,7 @@ static void keep_writing(void *context, uint64_t until)
     struct tn__simulation *simulation = context;
     struct tn__world *world = simulation->world;
     if (tn__sim_writer_is_idle(writer_of(simulation))) {
-        demand_result(simulation, "write.calm", "while members change their release");
+        demand_result(simulation, "write.calm", "while members restart");
         tn__sim_writer_put(writer_of(simulation), KEY);
     }
     tn_time at = world->now + 1 + tn__sim_writers_below(simulation->writers, BUSY_PAUSE_NS);
@@ -150,31 +150,26 @@ static void keep_writing(void *context, uint64_t until)
     }
 }
 
-/* An upgrade, or the way back. Each restart follows the beginning of a write closely. */
-static void try_releases(struct tn__simulation *simulation)
+/* Each restart follows the beginning of a write closely. */
+static void try_restarts(struct tn__simulation *simulation)
 {
     struct tn__world *world = simulation->world;
     struct tn__sim_writers *writers = simulation->writers;
-    writers->former_release =
-        tn__sim_writers_below(writers, 2) == 0 ? (1U << world->nodes_count) - 1 : 0;
     writers->stops_are_orderly = true;
     for (uint32_t i = 0; i < world->nodes_count && !has_failed(simulation); i++) {
         if (tn__world_is_full(world, i)) {
             tn_time until = world->now + BUSY_NS;
-            writer_of(simulation)->client.no_opening_until = 0; /* as if a minute had passed */
             put_calmly(simulation);
             keep_writing(simulation, until);
             run_for(simulation, tn__sim_writers_below(writers, 4 * writers->options.delay_ns));
             tn__simulation_restart_member(simulation, i);
-            writers->former_release ^= 1U << i;
-            writers->counts.of[TN_SITUATION_UPGRADE]++;
+            writers->counts.of[TN_SITUATION_RESTART]++;
             tn__world_run(world, tn__larger(until, world->now));
-            finish_write(simulation, "write.calm", "while members change their release");
+            finish_write(simulation, "write.calm", "while members restart");
             await_all_voters(simulation);
         }
     }
     writers->stops_are_orderly = false;
-    writers->former_release = 0;
 }
 
 /* ---- Lost answers ---------------------------------------------------------------------------- */
@@ -270,15 +265,17 @@ void tn__simulation_try_writes(struct tn__simulation *simulation)
     try_faulty_requests(simulation);
     await_all_voters(simulation);
     if (!has_failed(simulation) && suits_trials(simulation)) {
-        simulation->writers->former_release = 0;
+        simulation->writers->without_sessions = 0;
         for (uint32_t kind = TN_SITUATION_CRASH;
              kind <= TN_SITUATION_PARTITION && !has_failed(simulation); kind++) {
             try_fault(simulation, (enum tn__write_situation)kind);
         }
-        try_slow_commit(simulation);
-        try_checkpoints(simulation);
-        try_quota(simulation);
-        try_releases(simulation);
+        /* After a violation no trial awaits its write, so the next one could not begin. */
+        void (*const trials[])(struct tn__simulation *) = {try_slow_commit, try_checkpoints,
+                                                           try_quota, try_restarts};
+        for (size_t i = 0; i < sizeof(trials) / sizeof(trials[0]) && !has_failed(simulation); i++) {
+            trials[i](simulation);
+        }
     }
     tn__simulation_compare_stores(simulation, "converged");
 }

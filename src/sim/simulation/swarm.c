@@ -7,6 +7,7 @@
 #include "common/base/numbers.h"
 #include "common/base/random.h"
 #include "sim/simulation/swarm_internal.h"
+#include "sim/world/world_date.h"
 
 #define DELAY_NS_MIN (10 * TN_MICROSECOND)
 #define JOBS_TRIES_MAX 32
@@ -247,7 +248,7 @@ static void draw_clients(uint64_t *random, struct tn__swarm *swarm)
     clients->timeout_ns = PICK(random, 300, 2000) * TN_MILLISECOND;
 }
 
-/* The rules of once-only ids depend on the level. A result has 8 bytes. */
+/* A result has 8 bytes. */
 static void draw_once(uint64_t *random, struct tn__swarm *swarm)
 {
     swarm->world.once_bytes_max = (uint32_t)PICK(random, 0, 0, 8, 16);
@@ -255,19 +256,32 @@ static void draw_once(uint64_t *random, struct tn__swarm *swarm)
     if (swarm->clients.chosen_count > 0 && tn__random_below(random, 2) == 0) {
         swarm->world.once_max = 2; /* so that chosen ids fill the table */
     }
-    swarm->world.level = (uint32_t)PICK(random, TN_FEATURE_LEVEL_FIRST, TN_FEATURE_LEVEL);
-    if (swarm->is_slow && tn__random_below(random, 2) == 0) {
-        swarm->world.level = TN_FEATURE_LEVEL;
+}
+
+/* G1: in half of the clusters that change, old lists remain. Such a cluster has grown already, as
+ * far as the rule allows. */
+static void draw_list(uint64_t *random, struct tn__world_options *world)
+{
+    if (tn__random_below(random, 2) == 0 && world->changes != 0 && world->nodes_count > 1) {
+        world->listed_count = world->nodes_count > 2 ? (world->nodes_count + 1) / 2 : 2;
     }
 }
 
-/* G1: in half of the clusters that change at the highest level, old lists remain. Such a cluster
- * has grown already, as far as the rule allows. */
-static void draw_list(uint64_t *random, struct tn__world_options *world)
+/* F5: a third of the clusters are founded by the date. The others begin at 0, as those of earlier
+ * releases did. One of three or more founders may have no valid date, or one far in the future. */
+static void pick_dates(struct tn__world_options *world)
 {
-    if (tn__random_below(random, 2) == 0 && world->changes != 0 &&
-        world->level >= TN_FEATURE_OLD_LISTS && world->nodes_count > 1) {
-        world->listed_count = world->nodes_count > 2 ? (world->nodes_count + 1) / 2 : 2;
+    uint64_t random = world->seed;
+    const uint64_t right = TN_WORLD_FIRST_DATE_NS;
+    if (world->changes == 0 || tn__random_below(&random, 3) != 0) {
+        return;
+    }
+    for (uint32_t i = 0; i < TN_WORLD_NODES_MAX; i++) {
+        world->dates_ns[i] = right - tn__random_below(&random, 60) * TN_SECOND;
+    }
+    if (world->nodes_count >= 3) {
+        uint64_t odd = tn__random_below(&random, world->nodes_count);
+        world->dates_ns[odd] = PICK(&random, right, TN_SECOND, right / 2 * 3);
     }
 }
 
@@ -323,27 +337,21 @@ static void draw_programs(uint64_t *random, struct tn__swarm *swarm)
 {
     struct tn__world_options *world = &swarm->world;
     bool has_registers = world->groups_count > 0 && world->store == 0;
-    bool is_second = tn__random_below(random, 3) == 0;
+    swarm->faults.upgrades =
+        tn__random_below(random, 3) != 0 && world->changes != 0 && world->level < TN_FEATURE_LEVEL;
     world->varies = tn__random_below(random, 2) == 0 && has_registers;
     world->covers = tn__random_below(random, 2) == 0 && has_registers && world->once_bytes_max == 0;
-    if (is_second && world->level == TN_FEATURE_LEVEL_FIRST) {
-        world->level += 1;
-    }
-    world->has_files = tn__random_below(random, 3) != 0 && world->covers != 0 &&
-                       world->level >= TN_FEATURE_MACHINE_FILES;
+    world->has_files = tn__random_below(random, 3) != 0 && world->covers != 0;
 }
 
-/* Witnesses need feature level 3. A cluster that begins below it is that of release 0.2.0, and gets
- * them after its upgrade. */
+/* Some clusters get their witnesses only later. */
 static void draw_witnesses(uint64_t *random, struct tn__swarm *swarm)
 {
     struct tn__world_options *world = &swarm->world;
-    bool is_upgraded = tn__random_below(random, 4) == 0;
+    bool begins_without = tn__random_below(random, 4) == 0;
     uint32_t most = world->nodes_count / 2;
-    world->level = is_upgraded ? TN_FEATURE_HOLDINGS - 1 : TN_FEATURE_LEVEL;
-    swarm->faults.upgrades = is_upgraded;
     world->has_witnesses = 1;
-    world->witnesses_count = is_upgraded ? 0 : (uint32_t)PICK(random, most, most, most > 0, 0);
+    world->witnesses_count = begins_without ? 0 : (uint32_t)PICK(random, most, most, most > 0, 0);
     world->witness_bytes = PICK(random, 0, 0, 16, 160) * world->block_bytes;
 }
 
@@ -354,7 +362,7 @@ static void pick_placements(uint64_t *random, struct tn__swarm *swarm)
     world->moves_groups = world->store == 0 && tn__random_below(random, 4) != 0;
     for (uint32_t g = 0; g + 1 < world->groups_count && world->moves_groups != 0; g++) {
         char *names = world->founders[g];
-        if (swarm->faults.upgrades != 0 || tn__random_below(random, 2) == 0) {
+        if (tn__random_below(random, 2) == 0) {
             continue;
         }
         *names++ = 'a';
@@ -419,28 +427,6 @@ static void pick_losses(uint64_t *random, struct tn__swarm *swarm)
     }
 }
 
-/* Some seeds of the highest level begin at one from 3 on instead. Those of a recovery also begin
- * at level 1. This takes no draw from the other options. */
-static void pick_former_level(const struct tn__swarm_request *request, struct tn__swarm *swarm)
-{
-    struct tn__world_options *world = &swarm->world;
-    uint64_t random = ~request->seed;
-    uint32_t level = TN_FEATURE_HOLDINGS + (uint32_t)tn__random_below(&random, 8);
-    if (world->level == TN_FEATURE_LEVEL && level < TN_FEATURE_LEVEL &&
-        (!swarm->is_slow || level >= TN_FEATURE_DELAYS)) {
-        world->level = level;
-        swarm->faults.upgrades = world->changes;
-    } else if (world->level < TN_FEATURE_HOLDINGS && request->workload == TN_WORKLOAD_RECOVERY) {
-        world->level = TN_FEATURE_LEVEL_FIRST; /* draw_programs() raises a third of them */
-    }
-}
-
-/* Members detect a bad link only from feature level 4 on. */
-static bool can_have_bad_links(const struct tn__world_options *world)
-{
-    return world->groups_count > 0 && world->level >= TN_FEATURE_GIVING_WAY;
-}
-
 /* In half of the seeds a minority stays faulty, if there is one. Most of these have one kind. */
 static void draw_lasting(uint64_t *random, struct tn__swarm *swarm)
 {
@@ -449,7 +435,7 @@ static void draw_lasting(uint64_t *random, struct tn__swarm *swarm)
     bool lasts = tn__random_below(random, 2) == 0;
     uint64_t kind = tn__random_below(random, 8);
     tn__fault_set faults = kind < 4 ? kinds[kind] : TN_LASTING_FAULTS & ~TN_SLOW_FAULTS;
-    if (!can_have_bad_links(world)) {
+    if (world->groups_count == 0) {
         faults &= ~TN_LINK_FAULTS;
     } else if (kind == 4 || kind == 5) {
         faults = kind == 4 ? BIT(LOSES_LONG) : BIT(JAMMED);
@@ -502,7 +488,6 @@ static void pick_slow_world(uint64_t *random, struct tn__swarm *swarm)
     if (faults != 0 && faults != TN_SLOW_FAULTS) {
         swarm->faults.faults &= ~TN_LASTING_FAULTS;
     }
-    faults &= world->groups_count > 0 && !can_have_bad_links(world) ? ~TN_SLOW_LINK_FAULTS : faults;
     faults &= world->lease.diskless != 0 ? ~TN_SLOW_DISK_FAULTS : faults;
     swarm->faults.faults |= faults;
     pick_network(random, swarm, tn__random_below(random, 2) == 0 || faults == 0);
@@ -531,7 +516,7 @@ static void stress_storage(uint64_t *random, struct tn__swarm *swarm)
     if (tn__random_below(random, 2) == 0) { /* such a member never votes again */
         faults->faults &= ~BIT(LOG_LOST);
     }
-    if (tn__random_below(random, 2) == 0 && swarm->world.level >= TN_FEATURE_MACHINE_FILES) {
+    if (tn__random_below(random, 2) == 0) {
         swarm->world.covers = swarm->world.has_files = 1;
         swarm->world.once_bytes_max = 0;
     }
@@ -592,12 +577,11 @@ static enum tn__workload draw_shape(uint64_t *random, const struct tn__swarm_req
     return (enum tn__workload)about;
 }
 
-/* C5: a third of the worlds that have or reach its level compare their states. */
+/* C5: a third of the worlds compare their states. */
 static void pick_comparisons(uint64_t *random, struct tn__swarm *swarm)
 {
     struct tn__world_options *world = &swarm->world;
-    if (world->groups_count > world->changes &&
-        (world->level >= TN_FEATURE_DIGESTS || swarm->faults.upgrades != 0)) {
+    if (world->groups_count > world->changes) {
         world->compare_ns = PICK(random, 0, 0, 0, 0, TN_SECOND, 5 * TN_SECOND);
     }
 }
@@ -631,14 +615,13 @@ static void draw_options(const struct tn__swarm_request *request, struct tn__swa
     draw_checkpoints(&random, swarm);
     draw_changes(&random, request, swarm);
     draw_once(&random, swarm);
-    swarm->faults.upgrades = world->changes != 0 && world->level == TN_FEATURE_LEVEL_FIRST;
+    world->level = (uint32_t)PICK(&random, TN_FEATURE_LEVEL_FLOOR, TN_FEATURE_LEVEL);
     if (is_about_members(request) && world->changes != 0) {
         draw_witnesses(&random, swarm);
         pick_placements(&random, swarm);
     }
-    pick_former_level(request, swarm);
     draw_list(&random, world);
-    swarm->faults.retimes = world->level >= TN_FEATURE_LEASE_TIMES && world->lease.diskless == 0 &&
+    swarm->faults.retimes = world->lease.diskless == 0 &&
                             (swarm->faults.faults & TN_OPERATOR_FAULTS) == 0 &&
                             tn__random_below(&random, 2) == 0;
     if ((request->without & BIT(CLIENT_CUT)) != 0) {
@@ -655,7 +638,7 @@ static void draw_options(const struct tn__swarm_request *request, struct tn__swa
         (tn__random_below(&random, 8) == 0 || request->workload == TN_WORKLOAD_RECOVERY)) {
         pick_losses(&random, swarm);
     }
-    if (request->prepares && world->level >= TN_FEATURE_PREPARED_VALUES) {
+    if (request->prepares) {
         world->prepares = (uint32_t)PICK(&random, UINT32_MAX, 0x55555555); /* all, or half */
     }
     if (swarm->is_slow) {
@@ -665,6 +648,7 @@ static void draw_options(const struct tn__swarm_request *request, struct tn__swa
         pick_aims(swarm);
         pick_comparisons(&random, swarm);
     }
+    pick_dates(world);
     swarm->faults.faults &= ~request->without;
 }
 
@@ -680,8 +664,7 @@ static bool suits_jobs(const struct tn__swarm *swarm)
 
 static bool suits_adoption(const struct tn__world_options *world)
 {
-    return world->level >= TN_FEATURE_ADOPTION && world->nodes_count >= 3 &&
-           (world->has_witnesses == 0 || world->witnesses_count > 0);
+    return world->nodes_count >= 3 && (world->has_witnesses == 0 || world->witnesses_count > 0);
 }
 
 static bool has_witnessed_store(const struct tn__world_options *world)
@@ -711,6 +694,8 @@ static void draw_with_jobs(const struct tn__swarm_request *request, struct tn__s
     if (request->seed % 5 == 0 && request->nodes <= TN_WORLD_NODES_MAX) {
         base.workload = TN_WORKLOAD_MEMBERS; /* for its witnesses */
     }
+    bool is_diskless = request->seed % 10 == 7;
+    base.workload = is_diskless ? TN_WORKLOAD_LEASE : base.workload;
     if (tn__random_below(&random, 4) != 0) { /* the trials need a member to spare */
         base.without |= TN_LASTING_FAULTS | BIT(LOG_LOST);
     }
@@ -720,11 +705,10 @@ static void draw_with_jobs(const struct tn__swarm_request *request, struct tn__s
     do {
         base.seed = tn__random_next(&random);
         draw_options(&base, swarm);
-    } while (!suits_jobs(swarm) || (!suits_adoption(&swarm->world) && tries-- > 0) ||
+    } while (!suits_jobs(swarm) || (is_diskless && swarm->world.lease.diskless == 0) ||
+             (!suits_adoption(&swarm->world) && tries-- > 0) ||
              (request->seed % 10 == 0 && !has_witnessed_store(&swarm->world) && store_tries-- > 0));
-    /* Below that level a member relies on announcements of the store, which are not simulated. */
-    swarm->world.has_new_store = swarm->world.store != 0 && request->seed % 2 == 0 &&
-                                 swarm->world.level >= TN_FEATURE_KIND_CHECKS;
+    swarm->world.has_new_store = swarm->world.store != 0 && request->seed % 2 == 0;
     if (request->seed % 3 == 0) {
         thin_out_faults(swarm);
     }
@@ -735,19 +719,17 @@ static void draw_with_jobs(const struct tn__swarm_request *request, struct tn__s
     swarm->world.service.quota_bytes = 100000ULL * swarm->callers.value_bytes_max;
 }
 
-/* Sessions need their feature level, at first or after an upgrade, and before a majority is lost.
- * Most seeds can spare a member. A third has logins. */
+/* Most seeds can spare a member. A third has logins. */
 static bool suits_writers(const struct tn__swarm_request *request, const struct tn__swarm *swarm)
 {
     const struct tn__world_options *world = &swarm->world;
-    bool upgrades = swarm->faults.upgrades != 0 && swarm->losses_count == 0;
-    return world->store != 0 && (world->level >= TN_FEATURE_TAGGED_IDS || upgrades) &&
+    return world->store != 0 &&
            (world->nodes_count >= 3 || request->nodes != 0 || request->seed % 7 == 0) &&
            (swarm->callers.has_auth != 0) == (request->seed % 3 == 0);
 }
 
-/* Half of the seeds run a store with fixed or changing members. The others have witnesses and
- * upgrades, or lose their majority. The writers have the place of most other clients. */
+/* Half of the seeds run a store with fixed or changing members. The others have witnesses, or
+ * lose their majority. The writers have the place of most other clients. */
 static void draw_with_writers(const struct tn__swarm_request *request, struct tn__swarm *swarm)
 {
     static const enum tn__workload bases[] = {TN_WORKLOAD_RECOVERY, TN_WORKLOAD_STORE,
@@ -784,7 +766,7 @@ static void draw_with_writers(const struct tn__swarm_request *request, struct tn
     writers->count = (uint32_t)PICK(&random, 2, 3, TN_WRITERS_MAX);
     writers->cut_percent = (uint32_t)PICK(&random, 3, 10, 25);
     writers->cut_percent = (request->without & BIT(CLIENT_CUT)) != 0 ? 0 : writers->cut_percent;
-    writers->is_mixed = tn__random_below(&random, 3) == 0;
+    writers->has_404 = tn__random_below(&random, 3) == 0;
     writers->value_bytes = swarm->callers.value_bytes_max / 2;
     writers->think_ns = PICK(&random, 100, 300, 1000) * TN_MILLISECOND;
     writers->delay_ns = swarm->callers.delay_ns;
@@ -862,9 +844,9 @@ static void print_callers(const struct tn__swarm *swarm, struct tn__text *text)
     const struct tn__sim_writers_options *writers = &swarm->writers;
     if (writers->count > 0) {
         tn__text_add(text,
-                     "\nwriters with sessions %u, once-only ids %u, mixed releases %u, faulty "
+                     "\nwriters with sessions %u, once-only ids %u, endpoints with 404 %u, faulty "
                      "requests %u %%, time limit %" PRIu64 " ns",
-                     writers->count, swarm->world.once_max, writers->is_mixed, writers->cut_percent,
+                     writers->count, swarm->world.once_max, writers->has_404, writers->cut_percent,
                      tn__larger(writers->limit_ns, TN_WRITER_ROUND_NS));
     }
 }

@@ -69,7 +69,7 @@ struct tn__swarm_request {
     uint32_t nodes; /* 0, or a fixed count */
     bool is_slow;   /* only worlds with distances, bandwidths, or one of TN_SLOW_FAULTS */
     bool aims;      /* with AT_MARK, storage stress, comparisons, small budgets and spreading */
-    bool prepares;  /* the registers have prepare_value(), if the seed begins at its level (N7) */
+    bool prepares;  /* the registers have prepare_value() (N7) */
     bool has_advised_disks; /* a calm world has them; with `aims`, a share of the seeds has */
     tn_time write_ns;   /* a calm world's mean time between two values; 0: by the seed */
     uint64_t log_bytes; /* a day's bound on the log, a multiple of 1 KiB; 0: 8 MiB */

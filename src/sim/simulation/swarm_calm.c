@@ -27,7 +27,6 @@ static void pick_cluster(uint64_t *random, uint32_t nodes, struct tn__world_opti
     world->nodes_count = nodes != 0 ? nodes : picked;
     world->standby_count = world->nodes_count < TN_WORLD_NODES_MAX;
     world->has_witnesses = world->witnesses_count = tn__random_below(random, 8) == 0;
-    world->level = TN_FEATURE_LEVEL;
     world->changes = 1;
     world->lease.tables_count = 1;
     world->lease.drift_ppm = 500;

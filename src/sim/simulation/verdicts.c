@@ -5,15 +5,15 @@
 #include <string.h>
 
 static const char *const progress_rules[] = {
-    "busy",        "C5.found",    "calm.ends",   "calm.ready",  "converged",  "G4.named",
-    "G4.started",  "job.gone",    "job.keeps",   "job.memory",  "job.place",  "job.runs",
-    "job.standby", "job.turn",    "lease.P3",    "liveness",    "lock.any",   "lock.fast",
-    "lock.prompt", "lock.roll",   "lock.turns",  "lock.twin",   "lock.wait",  "lock.winner",
-    "members",     "memory",      "no_leader",   "progress",    "R4",         "restart",
-    "S4",          "S4.once",     "S4.returns",  "S4.stalls",   "S4.steady",  "S4.writes",
-    "silent",      "steady",      "Z3.ends",     "calm.copies", "space.ends", "space.full",
-    "space.kept",  "space.lock",  "space.pace",  "space.waits", "write.calm", "write.fault",
-    "write.slow",  "spread.goal", "spread.stay",
+    "busy",        "C5.found",    "calm.ends",   "calm.ready",  "converged",   "G4.named",
+    "G4.started",  "job.gone",    "job.keeps",   "job.memory",  "job.place",   "job.runs",
+    "job.standby", "job.turn",    "lease.P3",    "liveness",    "lock.any",    "lock.fast",
+    "lock.prompt", "lock.roll",   "lock.turns",  "lock.twin",   "lock.wait",   "lock.winner",
+    "members",     "memory",      "no_leader",   "progress",    "R4",          "restart",
+    "S4",          "S4.once",     "S4.returns",  "S4.stalls",   "S4.steady",   "S4.writes",
+    "silent",      "steady",      "Z3.ends",     "calm.copies", "space.ends",  "space.full",
+    "space.kept",  "space.lock",  "space.pace",  "space.waits", "write.calm",  "write.fault",
+    "write.slow",  "spread.goal", "spread.stay", "space.pause", "space.share",
 };
 
 static bool is_about_progress(const char *rule)

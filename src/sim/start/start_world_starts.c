@@ -47,7 +47,7 @@ void tn__start_world_hello(const struct tn__start_machine *machine, bool has_lis
     *hello = (struct tn__hello){
         .cluster_id = {1},
         .node = (tn_node_id)(has_list ? machine->index + 1 : 1),
-        .version_min = TN_PROTOCOL_VERSION_MIN,
+        .version_min = tn__protocol_of_level(TN_FEATURE_LEVEL_FLOOR),
         .version_max = TN_PROTOCOL_VERSION_MAX,
         .tables_count = 1,
         .tables = {{TN_SECOND, 2 * TN_SECOND, 2 * TN_SECOND}},

@@ -20,9 +20,11 @@ struct tn__flapping {
 struct tn__member_conditions {
     /* The round trip to each member, without queues and without the usual delay of a frame. */
     tn_time distance_ns[TN_MEMBERS_MAX];
-    uint64_t uplink_rate;  /* bytes a second, shared by all that it sends; 0: no limit */
-    tn_time write_ns;      /* each write takes so much longer than usual */
-    tn_member_set missing; /* the members to which it has no link; they have it in their set */
+    uint64_t uplink_rate;   /* bytes a second, shared by all that it sends; 0: no limit */
+    uint64_t downlink_rate; /* bytes a second, of each link to it; 0: no limit */
+    bool is_save_hung;      /* no checkpoint that it begins gets saved */
+    tn_time write_ns;       /* each write takes so much longer than usual */
+    tn_member_set missing;  /* the members to which it has no link; they have it in their set */
     struct tn__flapping links;
     struct tn__flapping disk;
 };
@@ -48,10 +50,11 @@ static inline bool tn__conditions_slow_disk(const struct tn__conditions *all, ui
     return all->of[member].write_ns != 0 || all->of[member].disk.down_ns != 0;
 }
 
-/* Is the member's uplink slow, or do its links flap? */
+/* Is the member's uplink or downlink slow, or do its links flap? */
 static inline bool tn__conditions_slow_links(const struct tn__conditions *all, uint32_t member)
 {
-    return all->of[member].uplink_rate != 0 || all->of[member].links.down_ns != 0;
+    return all->of[member].uplink_rate != 0 || all->of[member].downlink_rate != 0 ||
+           all->of[member].links.down_ns != 0;
 }
 
 #endif

@@ -96,7 +96,7 @@ struct tn__world_options {
     uint32_t frame_bytes;    /* a frame that has so many gets no more */
     uint32_t apply_run;      /* entries executed at once */
     uint32_t once_max;       /* clients with once-only ids that a group knows */
-    uint32_t level;          /* the feature level of all members and programs at first [1] */
+    uint32_t level; /* the feature level of all members and programs at first [the highest] */
     uint32_t once_bytes_max; /* of the results that it keeps for them; 0: TN_ONCE_BYTES_MAX */
     uint32_t block_bytes;    /* of the write-ahead log */
     uint64_t segment_bytes;
@@ -111,6 +111,8 @@ struct tn__world_options {
     uint32_t unchecked;     /* 1: lease.tables are taken as they are, also if they break T2 or T3 */
     uint32_t changes;       /* 1: members come and go, and the last group is the cluster log */
     uint32_t listed_count;  /* so many of the first names run with the list of just these (G1) */
+    /* F5, with `changes`: each member's date when the world begins, in ns since 1970. 0: none */
+    uint64_t dates_ns[TN_WORLD_NODES_MAX];
     uint32_t has_new_store; /* 1: each member opens the store at its first use */
     uint32_t unopened;  /* groups that programs have not yet, a bit each; tn__world_open_group() */
     uint32_t varies;    /* 1: each opening of a group draws its own options (world_options.c) */
@@ -517,7 +519,6 @@ struct tn__world_process {
     /* The world's own record of this run, so that the judges need not read the replica's. */
     tn_member_set connected;            /* the places to which it has a connection */
     struct tn__round_trips round_trips; /* the samples that the world has given it */
-    uint32_t level_used;                /* the feature level in force */
     tn_time lease_ns;                   /* the lease time in force, of table 0 */
 
     struct tn__greeting greeting;
@@ -826,8 +827,7 @@ bool tn__world_may_stop(struct tn__world *world, uint32_t process, uint32_t plac
 #define TN_WORLD_OBSTACLES_MAX (TN_WORLD_NODES_MAX + TN_WORLD_GROUPS_MAX)
 uint32_t tn__world_obstacles(struct tn__world *world, uint32_t process,
                              struct tn__obstacle list[TN_WORLD_OBSTACLES_MAX]);
-/* Give a running process an order. Errors: those of tn__replica_try_change(); TN_ERROR_VERSION (its
- * feature level has no orders). */
+/* Give a running process an order. Errors: those of tn__replica_try_change(). */
 int tn__world_obey(struct tn__world *world, uint32_t process, struct tn__members_order *order);
 /* The machine of this process is lost for good, with its disk. */
 void tn__world_lose(struct tn__world *world, uint32_t process);

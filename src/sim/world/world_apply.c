@@ -132,8 +132,8 @@ static void judge_load(const struct tn__world_group *group, const struct tn__reg
         group->process->data.former_slots[group->index] = 0; /* it is the new cluster's state */
         return;
     }
-    if (world->options.covers != 0 && world->options.level >= TN_FEATURE_CHECKPOINT_SLOTS &&
-        saved->executions > 0 && saved->executions <= group->registers.executions) {
+    if (world->options.covers != 0 && saved->executions > 0 &&
+        saved->executions <= group->registers.executions) {
         tn__world_object(world, group->process->index, "K5",
                          "a machine that has every value of a checkpoint is loaded from it");
     }
@@ -302,7 +302,9 @@ void tn__sim_save(void *context, uint32_t key, struct tn__checkpoints *checkpoin
         judge_save(process, key, checkpoints->job_slot);
     }
     tn__sim_begin(process, TN_JOB_SAVE, group);
-    if (save_ns != 0 && checkpoints->job_error == TN_OK) {
+    if (process->world->conditions.of[process->member].is_save_hung) {
+        tn__sim_plan(process, TN_JOB_SAVE + group, TN_TIME_NEVER);
+    } else if (save_ns != 0 && checkpoints->job_error == TN_OK) {
         tn__sim_plan(process, TN_JOB_SAVE + group, process->jobs[TN_JOB_SAVE + group].at + save_ns);
     }
 }

@@ -543,7 +543,7 @@ void tn__sim_greetings_init(struct tn__world *world)
     world->cluster_tag = tn__frame_cluster_tag(hello->cluster_id);
     for (uint32_t i = 0; i < TN_PROCESSES_MAX; i++) {
         struct tn__world_process *process = &world->processes[i];
-        process->level = options->level != 0 ? options->level : TN_FEATURE_LEVEL_FIRST;
+        process->level = options->level != 0 ? options->level : TN_FEATURE_LEVEL;
         process->level_known = process->level;
     }
     struct tn__roster *roster = &hello->members;

@@ -55,7 +55,6 @@ void tn__sim_on_levels(void *context, const struct tn__levels *levels)
 {
     struct tn__world_process *process = context;
     struct tn__world *world = process->world;
-    process->level_used = levels->used;
     if (!tn__sim_effect(process)) {
         return;
     }

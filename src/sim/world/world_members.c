@@ -216,9 +216,6 @@ uint32_t tn__world_obstacles(struct tn__world *world, uint32_t process,
 int tn__world_obey(struct tn__world *world, uint32_t process, struct tn__members_order *order)
 {
     struct tn__world_process *node = &world->processes[process];
-    if (tn__replica_level(node->replica) < TN_FEATURE_MEMBER_ORDERS) {
-        return TN_ERROR_VERSION;
-    }
     struct tn__member_change change = {.order = *order, .is_strict = true};
     int error = TN__GIVE(node, tn__replica_try_change, &change);
     *order = change.order;

@@ -1,25 +1,14 @@
 /* The options with which a simulated process opens a group (a replicated log).
  *
  * If options.varies is set, they are picked at random at each opening, so they differ between
- * members and between restarts. But all members must use the same window_slots and mode. The
- * group's log can have an entry that sets these two options and overrides each member's own values
- * (G7). So the two are randomized only if this member already has that entry, or if the cluster
- * began at feature level (cluster version) 3 or higher, where the log always gets one. */
+ * members and between restarts. But all members must use the same window_slots and mode. So
+ * these two are random only in a cluster that can change. There an entry of the group's log sets
+ * them, and overrides each member's own values (G7). */
 #include <stdlib.h>
 
 #include "common/base/assert.h"
 #include "paxos/log/log_enlarge.h"
 #include "sim/world/world_internal.h"
-
-static bool has_record(const struct tn__recovery_group *found, const struct tn__system_state *state)
-{
-    bool has = state->configurations.recorded != 0;
-    for (uint32_t i = 0; i < found->changes_count; i++) {
-        const struct tn_log_entry *change = &found->changes[i];
-        has = has || tn__log_configuration_is_record(change->slot, &change->value);
-    }
-    return has;
-}
 
 static void draw_options(struct tn__world_group *group, bool may_differ,
                          struct tn_log_options *options)
@@ -47,9 +36,7 @@ void tn__sim_choose_options(struct tn__world_group *group, struct tn__opening *o
         options->retain_slots = 4 * process->window_slots;
     }
     if (is_program && world->varies != 0) {
-        bool is_recorded = world->level >= TN_FEATURE_GROUP_SETTINGS ||
-                           has_record(opening->found, &opening->state);
-        draw_options(group, world->changes != 0 && is_recorded, options);
+        draw_options(group, world->changes != 0, options);
     }
     if (is_program && tn__world_is_witness(process->world, process->index)) {
         draw_options(group, true, options); /* a witness does not know the programs' options */

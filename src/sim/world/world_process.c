@@ -6,6 +6,7 @@
 #include "common/base/assert.h"
 #include "node/locks/lease_forward_note.h"
 #include "node/replica/peers/replica_delays.h"
+#include "sim/world/world_date.h"
 #include "sim/world/world_internal.h"
 #include "sim/world/world_service.h"
 
@@ -508,6 +509,7 @@ static void open_replica(struct tn__world_process *process)
         .level = tn__level_of_protocol(process->greeting.hello.version_min),
         .level_known = process->level_known,
         .value_budget_bytes = wanted->value_budget_bytes,
+        .date_ns = wanted->changes != 0 ? tn__world_date(process->world, process->member) : 0,
     };
     memcpy(options.frames.members, wanted->log.nodes, sizeof(wanted->log.nodes));
     const struct tn__roster *roster = &process->node_file.record.members;
@@ -516,7 +518,6 @@ static void open_replica(struct tn__world_process *process)
     }
     process->connected = options.frames.connected;
     process->round_trips = (struct tn__round_trips){0};
-    process->level_used = options.level;
     process->lease_ns = options.lease_ns[0];
     process->notes = (struct tn__crash_notes){0};
     process->replica =

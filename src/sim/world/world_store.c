@@ -15,6 +15,7 @@
 #include "node/replica/durable/replica_budget.h"
 #include "node/replica/durable/replica_space.h"
 #include "sim/judges/allowances.h"
+#include "sim/world/world_date.h"
 #include "sim/world/world_internal.h"
 
 /* Tables never change in a world. */
@@ -47,6 +48,7 @@ int tn__sim_node_file_open(struct tn__world_process *process, char *why, size_t 
         .level = process->level,
         .bootstrap = process->data.is_new,
         .random = (uint32_t)tn__sim_random(process),
+        .date_ns = tn__world_date(world, process->member),
     };
     memcpy(options.cluster_id, world->hello.cluster_id, sizeof(options.cluster_id));
     uint64_t chain = (uint64_t)options.random << 32 | options.node;
@@ -179,7 +181,6 @@ int tn__sim_store_open_group(struct tn__world_group *group)
         .recovery = &process->recovery,
         .roster = world->options.changes != 0 ? &process->node_file.record.members : NULL,
         .decides_members = tn__world_decides_members(&world->options, group->index),
-        .level = process->node_file.record.level,
         .once_clients_max = world->options.once_max,
         .once_bytes_max = world->options.once_bytes_max,
         .log = world->options.log,

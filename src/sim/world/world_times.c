@@ -10,7 +10,7 @@
 
 static bool may_differ(const struct tn__world_process *process)
 {
-    return process->level_known >= TN_FEATURE_LEASE_TIMES && process->data.disk != NULL;
+    return process->data.disk != NULL;
 }
 
 struct tn_lease_table_options tn__world_asked(const struct tn__world_process *process,

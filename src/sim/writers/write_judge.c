@@ -50,10 +50,11 @@ static void judge_effect(struct tn__write_judge *judge, const struct tn__sight *
 {
     struct tn__judged_write *write = &judge->writes[mark];
     struct tn__span result = sight->stored->result;
-    if (write->slot != 0) {
+    bool is_denied = write->has_ended && write->end == TN_WRITE_END_NOT_DONE && !write->was_hidden;
+    if (write->slot != 0 && !write->is_unprotected) {
         WRITE_BREAKS(sight->process, "write.once", mark,
                      "executed in slot %" PRIu64 " and in slot %" PRIu64, write->slot, sight->word);
-    } else if (write->is_stray || (write->has_ended && write->end == TN_WRITE_END_NOT_DONE)) {
+    } else if (write->is_stray || is_denied) {
         WRITE_BREAKS(sight->process, "write.result", mark, "executed in slot %" PRIu64 ", but %s",
                      sight->word, write->is_stray ? "it is a stray copy" : "it ended as not done");
     }
@@ -145,17 +146,34 @@ uint32_t tn__write_judge_begin(struct tn__write_judge *judge, bool is_stray)
     return judge->writes_count - 1;
 }
 
+static bool is_number_used(const struct tn__write_judge *judge,
+                           const struct tn__write_sending *sending)
+{
+    for (uint32_t i = 0; i < judge->copies_count; i++) {
+        const struct tn__write_sending *sent = &judge->copies[i].sent;
+        if (sent->number == sending->number && !judge->writes[sent->mark].is_stray &&
+            tn__span_compare(sent->session, sending->session) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void judge_sending(struct tn__write_judge *judge, const struct tn__write_sending *sending)
 {
     const struct tn__judged_write *write = &judge->writes[sending->mark];
     struct tn__judged_id *session = tn__write_judge_session(judge, sending->session);
     uint32_t process = sending->stream->options.process;
     bool is_in_doubt = write->doubts_count > 0;
-    if (is_in_doubt && (session == NULL || sending->number != write->last.number ||
-                        tn__span_compare(sending->session, write->last.session) != 0)) {
-        WRITE_BREAKS(process, "write.number", sending->mark, "in doubt, it is sent %s",
+    bool keeps_number = is_in_doubt || write->is_bound;
+    if (keeps_number && (session == NULL || sending->number != write->last.number ||
+                         tn__span_compare(sending->session, write->last.session) != 0)) {
+        WRITE_BREAKS(process, "write.number", sending->mark, "%s, it is sent %s",
+                     is_in_doubt ? "in doubt" : "after a member's refusal",
                      session == NULL ? "without a session" : "with another session or number");
-    } else if (!is_in_doubt && session != NULL && sending->number <= session->number) {
+    } else if (!keeps_number && session != NULL &&
+               (session->is_shared ? is_number_used(judge, sending)
+                                   : sending->number <= session->number)) {
         WRITE_BREAKS(process, "write.number", sending->mark,
                      "its session has had number %" PRIu64 " before", sending->number);
     }
@@ -165,7 +183,8 @@ static void judge_sending(struct tn__write_judge *judge, const struct tn__write_
                      is_in_doubt ? "though it is in doubt" : "and without a recent answer");
     }
     if (session != NULL) {
-        session->number = sending->number;
+        judge->counts->of[TN_SITUATION_RESUMED] += sending->number < session->number;
+        session->number = tn__larger(session->number, sending->number);
     }
 }
 
@@ -183,12 +202,32 @@ void tn__write_judge_sent(struct tn__write_judge *judge, const struct tn__write_
     }
 }
 
+void tn__write_judge_repeated(struct tn__write_judge *judge, uint32_t mark,
+                              const struct tn__world_stream *stream)
+{
+    struct tn__judged_copy *copy = JUDGE_ADD(copies);
+    copy->sent = judge->writes[mark].last;
+    copy->sent.stream = stream;
+    judge->writes[mark].was_hidden = true;
+}
+
+void tn__write_judge_resumed(struct tn__write_judge *judge, struct tn__span session)
+{
+    tn__write_judge_session(judge, session)->is_shared = true;
+}
+
 void tn__write_judge_outcome(struct tn__write_judge *judge, uint32_t mark,
                              enum tn__write_outcome outcome)
 {
     struct tn__judged_write *write = &judge->writes[mark];
     write->doubts_count -= outcome != TN_WRITE_GOT_RESULT && outcome != TN_WRITE_GOT_SILENCE &&
                            outcome != TN_WRITE_GOT_CANCELLED;
+    if (outcome == TN_WRITE_GOT_PASSING_REFUSAL && write->last.session.count > 0) {
+        judge->counts->of[TN_SITUATION_PROXY] += write->was_hidden && !write->is_bound;
+        write->is_bound = true;
+    } else if (outcome == TN_WRITE_GOT_SESSION_ENDED || outcome == TN_WRITE_GOT_LOGIN_NEEDED) {
+        write->is_unprotected |= write->was_hidden && !write->is_bound && write->doubts_count == 0;
+    }
     judge->counts->of[TN_SITUATION_NO_PATH] +=
         outcome == TN_WRITE_GOT_NO_PATH && write->doubts_count > 0;
 }
@@ -216,12 +255,12 @@ void tn__write_judge_end(struct tn__write_judge *judge, uint32_t mark, enum tn__
         judge->counts
             ->of[write->last.session.count > 0 ? TN_SITUATION_RESULT : TN_SITUATION_PLAIN]++;
         /* The answer of a lost cluster may arrive after its slot is gone. */
-        if (!write->was_lost && !is_result_of(judge, write, response)) {
+        if (!write->was_lost && !write->is_unprotected && !is_result_of(judge, write, response)) {
             WRITE_BREAKS(TN_WORLD_NONE, "write.result", mark,
                          "the result with revision %" PRId64 " is not that of its execution",
                          response->header->revision);
         }
-    } else if (write->slot != 0) {
+    } else if (write->slot != 0 && !write->was_hidden) {
         WRITE_BREAKS(TN_WORLD_NONE, "write.result", mark,
                      "it ends as not done, but was executed in slot %" PRIu64, write->slot);
     } else if (write->doubts_count > 0) {

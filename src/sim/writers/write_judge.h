@@ -19,10 +19,15 @@
  *                 has no record (O7)
  *   write.pool    after the eviction of one of its ids, a member uses none that was idle then (O8)
  * The steps of the clients:
- *   write.number  in doubt, a copy has the same session and number; otherwise a higher number (O3,
- *                 O9, O10, O12)
+ *   write.number  in doubt or after a member's refusal, a copy has the same session and number.
+ *                 Otherwise it has a higher number, or a new one if a writer with that session was
+ *                 resumed from a snapshot (O3, O9, O10, O12)
  *   write.doubt   a write in doubt does not end as not done (O11)
- *   write.probe   a probe precedes each write, but for a first copy soon after an answer (O13) */
+ *   write.probe   a probe precedes each write, but for a first copy soon after an answer (O13)
+ *
+ * The promises are weaker for a write whose copy a proxy has repeated. "Not done" may be false. And
+ * P1 is lost if the first refusal that the client sees is not about one member, but makes it log in
+ * or write plainly. */
 #ifndef TN_SIM_WRITE_JUDGE_H
 #define TN_SIM_WRITE_JUDGE_H
 
@@ -42,8 +47,7 @@
     X(EVICTED, "the id of an executed write is evicted before its next copy")                      \
     X(POOL, "one of a member's own ids is evicted")                                                \
     X(LOST_RESULT, "the result of a repeated copy was dropped")                                    \
-    X(NO_PATH, "a write in doubt meets a member without sessions")                                 \
-    X(OLD_LEVEL, "the cluster's feature level has no sessions")                                    \
+    X(NO_PATH, "a write in doubt meets an endpoint without sessions")                              \
     X(QUOTA, "the quota that a copy has filled refuses the next copy")                             \
     X(ALARM, "an alarm is proposed in place of a copy")                                            \
     X(OTHER_USER, "another user's session is refused")                                             \
@@ -52,7 +56,9 @@
     X(FREEZE, "the same for a freeze")                                                             \
     X(PARTITION, "the same for a partition")                                                       \
     X(SLOW, "a write succeeds though a commit exceeds an endpoint's share")                        \
-    X(UPGRADE, "a member changes its release beside a busy writer")
+    X(RESTART, "a member restarts beside a busy writer")                                           \
+    X(RESUMED, "a writer that was resumed from a snapshot writes in a used session")               \
+    X(PROXY, "a member refuses a copy that a proxy has repeated")
 
 enum tn__write_situation {
 #define TN_WRITE_SITUATION_ENUM(name, sentence) TN_SITUATION_##name,
@@ -90,6 +96,11 @@ void tn__write_judge_free(struct tn__write_judge *judge);
 /* Returns the mark of a new write. A *stray* one is a single copy that must never be executed. */
 uint32_t tn__write_judge_begin(struct tn__write_judge *judge, bool is_stray);
 void tn__write_judge_sent(struct tn__write_judge *judge, const struct tn__write_sending *sending);
+/* A proxy has sent the write's last copy again, on this stream. */
+void tn__write_judge_repeated(struct tn__write_judge *judge, uint32_t mark,
+                              const struct tn__world_stream *stream);
+/* A writer was resumed from a snapshot that has this session. */
+void tn__write_judge_resumed(struct tn__write_judge *judge, struct tn__span session);
 /* How the last sending of the write has ended for its client. */
 void tn__write_judge_outcome(struct tn__write_judge *judge, uint32_t mark,
                              enum tn__write_outcome outcome);

@@ -23,7 +23,10 @@ struct tn__judged_write {
     enum tn__write_step end; /* valid if `has_ended` */
     bool has_ended;
     uint32_t doubts_count;         /* sendings without a refusal */
-    struct tn__write_sending last; /* valid while `doubts_count` is not 0 */
+    struct tn__write_sending last; /* valid after the first sending */
+    bool is_bound;                 /* a copy has got a refusal that is about one member */
+    bool was_hidden;               /* a proxy has repeated a copy */
+    bool is_unprotected;           /* after that, the client had to give up its number */
 };
 
 struct tn__judged_copy {
@@ -39,6 +42,7 @@ struct tn__judged_id {
     uint64_t idle_since;                    /* of an own one: the count of its last outcome */
     struct tn__span session;                /* none: no client has got it */
     bool is_private;
+    bool is_shared;      /* a writer was resumed with it */
     uint64_t number;     /* the highest one that its client has sent */
     tn_time answered_at; /* its last answer */
 };

@@ -29,10 +29,11 @@ enum tn__write_outcome tn__write_outcome_of(const struct tn__world_parcel *end)
     case TN_ETCD_ERROR_INVALID_TOKEN:
         return TN_WRITE_GOT_LOGIN_NEEDED;
     case TN_ETCD_ERROR_OVER_QUOTA:
+    case TN_ETCD_ERROR_NO_SPACE:
+    case TN_ETCD_ERROR_CORRUPT:
         return TN_WRITE_GOT_FINAL_REFUSAL;
     case TN_ETCD_ERROR_NO_LEADER:
     case TN_ETCD_ERROR_LEARNER:
-    case TN_ETCD_ERROR_CORRUPT:
         return TN_WRITE_GOT_PASSING_REFUSAL;
     default:
         break;
@@ -247,8 +248,6 @@ void tn__write_judge_answer(struct tn__write_judge *judge, const struct tn__sigh
     const struct tn__world_parcel *parcel = sight->parcel;
     if (is_opening(parcel->stream) && parcel->kind == TN_PARCEL_MESSAGE) {
         judge_opened(judge, sight);
-    } else if (is_opening(parcel->stream)) {
-        judge->counts->of[TN_SITUATION_OLD_LEVEL] += parcel->code == CODE_UNIMPLEMENTED;
     }
     const struct tn__judged_copy *copy =
         parcel->kind == TN_PARCEL_END ? find_copy(judge, parcel->stream) : NULL;

@@ -19,6 +19,7 @@
 
 static void take_step(struct tn__sim_writer *writer, enum tn__write_step step);
 static void begin_turn(struct tn__sim_writer *writer);
+static bool repeat_at_proxy(struct tn__sim_writer *writer);
 
 static tn_time now_of(const struct tn__sim_writer *writer)
 {
@@ -94,7 +95,7 @@ void tn__sim_writer_call(struct tn__sim_writer *writer)
     writer->call_end = now_of(writer) + (limit_ns != 0 ? limit_ns : TN_WRITER_ROUND_NS);
     writer->pause_ns = PAUSE_NS_MIN;
     writer->was_repeated = false;
-    tn__write_client_begin(&writer->client);
+    tn__write_client_begin(&writer->client, (uint32_t)tn__random_next(&writer->all->random));
     begin_round(writer, ++writer->generation);
 }
 
@@ -149,6 +150,9 @@ static enum tn__write_outcome outcome_of(const struct tn__sim_writer *writer,
                                          const struct tn__world_parcel *end)
 {
     const struct tn__world_parcel *unread = end->stream->sent.first;
+    if (end->kind == TN_PARCEL_GONE && writer->is_proxy_repeating) {
+        return TN_WRITE_GOT_SILENCE; /* the proxy answers 502 */
+    }
     if (end->kind == TN_PARCEL_GONE) {
         bool is_unread = unread != NULL && unread->kind == TN_PARCEL_OPEN;
         return writer->all->stops_are_orderly && is_unread ? TN_WRITE_GOT_PASSING_REFUSAL
@@ -168,6 +172,10 @@ static void take_answer(void *context, const struct tn__world_parcel *parcel)
     if (parcel->kind == TN_PARCEL_MESSAGE) {
         writer->response = parcel->message;
     } else if (!writer->loses_answer) {
+        if (parcel->kind == TN_PARCEL_GONE && parcel->stream->restart_word != 0 &&
+            repeat_at_proxy(writer)) {
+            return;
+        }
         if (parcel->kind == TN_PARCEL_END) {
             tn__lock_endpoints_note(&writer->endpoints, writer->endpoints.current, false);
         }
@@ -210,7 +218,9 @@ static void interrupt(void *context, uint64_t generation)
     struct tn__sim_writer *writer = context;
     if (generation == writer->generation) {
         bool cancels = tn__sim_writers_below(writer->all, 8) == 0;
-        close_connection(writer, cancels ? TN_WRITE_GOT_CANCELLED : TN_WRITE_GOT_SILENCE);
+        if (cancels || !repeat_at_proxy(writer)) {
+            close_connection(writer, cancels ? TN_WRITE_GOT_CANCELLED : TN_WRITE_GOT_SILENCE);
+        }
     }
 }
 
@@ -237,6 +247,41 @@ struct tn__world_stream *tn__sim_writers_send(struct tn__sim_writers *writers,
     return stream;
 }
 
+static struct tn__etcd_session_txn_request copy_of(const struct tn__sim_writer *writer)
+{
+    return (struct tn__etcd_session_txn_request){
+        .txn = writer->body,
+        .session = {tn__sim_writer_session(writer), TN_WRITE_SESSION_BYTES},
+        .number = writer->client.session.number};
+}
+
+/* The connection of a request has broken. True: the proxy hides that, and sends the copy to another
+ * member. It repeats no plain write, which nothing could protect. */
+static bool repeat_at_proxy(struct tn__sim_writer *writer)
+{
+    struct tn__sim_writers *writers = writer->all;
+    struct tn__world_stream_options options = writer->stream->options;
+    if (!writers->has_proxy || writers->is_resting || writer->is_proxy_repeating ||
+        strcmp(options.method, "Store/SessionTxn") != 0) {
+        return false;
+    }
+    options.process = (uint32_t)tn__sim_writers_below(writers, writers->world->nodes_count);
+    options.late_ns = 0;
+    if ((writers->without_sessions >> options.process & 1U) != 0) {
+        return false;
+    }
+    const struct tn__etcd_session_txn_request request = copy_of(writer);
+    if (!writer->stream->is_over) {
+        tn__world_stream_leave(writer->stream, tn__sim_writers_below(writers, TN_WRITER_ROUND_NS));
+    }
+    writer->is_proxy_repeating = true;
+    writer->loses_answer = false;
+    writer->stream = tn__sim_writers_send(writers, options, &request);
+    tn__write_judge_repeated(writers->judge, writer->mark, writer->stream);
+    wake_at(writer, writer->deadline, time_out);
+    return true;
+}
+
 static void send_request(struct tn__sim_writer *writer, const char *method, const void *request,
                          tn_time deadline)
 {
@@ -249,7 +294,7 @@ static void send_request(struct tn__sim_writer *writer, const char *method, cons
                                                .context = writer};
     bool is_probe = writer->step == TN_WRITE_DO_PROBE;
     writer->gets_404 = !is_probe && strncmp(method, "Store/", strlen("Store/")) == 0 &&
-                       tn__sim_writers_lacks_sessions(writers, options.process);
+                       (writers->without_sessions >> options.process & 1U) != 0;
     if (is_probe || writer->gets_404) {
         options.method = "Health/Check";
         request = &health;
@@ -259,6 +304,8 @@ static void send_request(struct tn__sim_writer *writer, const char *method, cons
     if (is_probe || writer->gets_404 || writer->step == TN_WRITE_DO_LOG_IN) {
         options.token = NULL;
     }
+    writer->is_proxy_repeating = false;
+    writer->deadline = deadline;
     bool is_late = is_write(writer->step) && is_cut(writers);
     writer->loses_answer = !is_probe && is_cut(writers);
     options.late_ns += is_late ? tn__sim_writers_below(writers, TN_WRITER_ROUND_NS) : 0;
@@ -299,7 +346,7 @@ static void send_probe(struct tn__sim_writer *writer)
 
 static void send_write(struct tn__sim_writer *writer, bool follows_probe)
 {
-    struct tn__etcd_session_txn_request request = {.txn = writer->body};
+    struct tn__etcd_session_txn_request request = {0};
     tn_time now = now_of(writer);
     tn_time deadline = writer->step == TN_WRITE_DO_FIRST_COPY
                            ? writer->turn_end
@@ -312,8 +359,7 @@ static void send_write(struct tn__sim_writer *writer, bool follows_probe)
     if (writer->step == TN_WRITE_DO_PLAIN_WRITE) {
         send_request(writer, "KV/Txn", &writer->body, deadline);
     } else {
-        request.session = (struct tn__span){tn__sim_writer_session(writer), TN_WRITE_SESSION_BYTES};
-        request.number = writer->client.session.number;
+        request = copy_of(writer);
         send_request(writer, "Store/SessionTxn", &request, deadline);
     }
     writer->was_repeated |= writer->step == TN_WRITE_DO_LATER_COPY;

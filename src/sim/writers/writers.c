@@ -88,7 +88,7 @@ static void send_stray_copy(struct tn__sim_writer *writer)
                                                .token = writer->token};
     options.process = (uint32_t)tn__sim_writers_below(writers, writers->world->nodes_count);
     uint64_t kind = tn__sim_writers_below(writers, 4);
-    if (tn__sim_writers_lacks_sessions(writers, options.process)) {
+    if ((writers->without_sessions >> options.process & 1U) != 0) {
         return;
     }
     if (kind == 0) {
@@ -116,8 +116,15 @@ static void write_at_random(void *context, uint64_t generation)
     if (generation != writer->generation || writers->is_resting) {
         return;
     }
-    if (tn__sim_writers_below(writers, 16) == 0) { /* a new process */
+    uint64_t fate = tn__sim_writers_below(writers, 16);
+    if (fate == 0) { /* a new process */
         writer->client = (struct tn__write_client){0};
+    } else if (fate <= 2) {
+        writers->snapshot = writer->client;
+    } else if (fate == 3 && writers->snapshot.session.is_open) {
+        writer->client = writers->snapshot;
+        tn__write_judge_resumed(writers->judge, (struct tn__span){writer->client.session.bytes,
+                                                                  TN_WRITE_SESSION_BYTES});
     }
     writer->mark = tn__write_judge_begin(writers->judge, false);
     writer->body = random_body(writers, writer->mark);
@@ -154,18 +161,12 @@ void tn__sim_writer_put(struct tn__sim_writer *writer, const char *key)
 
 /* ---- Members --------------------------------------------------------------------------------- */
 
-bool tn__sim_writers_lacks_sessions(const struct tn__sim_writers *writers, uint32_t process)
-{
-    return (writers->former_release >> process & 1U) != 0 ||
-           writers->world->processes[process].level_known < TN_FEATURE_LEVEL;
-}
-
-static void pick_release(void *context, const struct tn__sight *sight)
+static void pick_404(void *context, const struct tn__sight *sight)
 {
     struct tn__sim_writers *writers = context;
-    if (sight->kind == TN_SIGHT_STARTED && writers->options.is_mixed != 0 && !writers->is_resting) {
-        writers->former_release &= ~(1U << sight->process);
-        writers->former_release |=
+    if (sight->kind == TN_SIGHT_STARTED && writers->options.has_404 != 0 && !writers->is_resting) {
+        writers->without_sessions &= ~(1U << sight->process);
+        writers->without_sessions |=
             tn__sim_writers_below(writers, 3) == 0 ? 1U << sight->process : 0;
     }
 }
@@ -183,8 +184,9 @@ struct tn__sim_writers *tn__sim_writers_new(struct tn__world *world,
     writers->world = world;
     writers->options = *options;
     writers->random = options->seed;
+    writers->has_proxy = tn__sim_writers_below(writers, 2) == 0;
     writers->judge = tn__write_judge_new(world, &writers->counts);
-    tn__world_observe(world, pick_release, writers);
+    tn__world_observe(world, pick_404, writers);
     for (uint32_t i = 0; i < options->count; i++) {
         struct tn__sim_writer *writer = &writers->all[i];
         writer->all = writers;

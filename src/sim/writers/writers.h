@@ -6,8 +6,10 @@
  *   write_judge.h    the rules
  *
  * Each place of the world is an endpoint. The first writer is root, and the others are the test
- * user. Under faults, requests arrive late, answers are lost, and writes are cancelled. A member
- * may run a release without sessions, which answers their requests with 404. */
+ * user. Under faults, requests arrive late, answers are lost, and writes are cancelled. An endpoint
+ * may answer the requests of sessions with 404, as etcd does, or a proxy that lacks their path. A
+ * writer may be resumed from a snapshot of itself or of another one. In half of the runs a proxy
+ * repeats a copy at another member if its connection breaks. */
 #ifndef TN_SIM_WRITERS_H
 #define TN_SIM_WRITERS_H
 
@@ -25,7 +27,7 @@ struct tn__sim_writers_options {
     uint64_t seed;
     uint32_t count;       /* 0: the run has none */
     uint32_t cut_percent; /* of the requests: each of a delay, a lost answer and a cancellation */
-    uint32_t is_mixed;    /* 1: at each start, a member may get a release without sessions */
+    uint32_t has_404; /* 1: at each start of its member, an endpoint may lose the sessions' path */
     uint32_t value_bytes;
     tn_time think_ns;
     tn_time delay_ns;
@@ -59,8 +61,10 @@ struct tn__sim_writer {
     /* Its request. */
     struct tn__world_stream *stream; /* NULL: there is none */
     const void *response;
+    tn_time deadline;
     bool gets_404;
     bool loses_answer;
+    bool is_proxy_repeating;
 };
 
 struct tn__sim_writers {
@@ -69,8 +73,10 @@ struct tn__sim_writers {
     struct tn__sim_writers_options options;
     struct tn__write_counts counts;
     uint64_t random;
-    tn_member_set former_release; /* the processes without sessions */
+    tn_member_set without_sessions; /* the endpoints that answer 404 */
     bool is_resting;
+    bool has_proxy;
+    struct tn__write_client snapshot; /* of an idle writer */
     /* For trials: */
     tn_time commit_ns; /* each request but a probe takes so much longer */
     bool stops_are_orderly;
@@ -82,7 +88,7 @@ struct tn__sim_writers {
 struct tn__sim_writers *tn__sim_writers_new(struct tn__world *world,
                                             const struct tn__sim_writers_options *options);
 void tn__sim_writers_free(struct tn__sim_writers *writers);
-/* Resting writers begin no write by themselves, requests have no faults, and releases stay. */
+/* Resting writers begin no write by themselves, requests have no faults, and endpoints stay. */
 void tn__sim_writers_rest(struct tn__sim_writers *writers, bool rests);
 struct tn__write_counts tn__sim_writers_counts(const struct tn__sim_writers *writers);
 
@@ -113,8 +119,6 @@ struct tn__world_stream *tn__sim_writers_send(struct tn__sim_writers *writers,
 
 /* A copy of the writer's session, which lasts until the world ends. */
 uint8_t *tn__sim_writer_session(const struct tn__sim_writer *writer);
-
-bool tn__sim_writers_lacks_sessions(const struct tn__sim_writers *writers, uint32_t process);
 
 size_t tn__sim_writers_count_changes(const struct tn__etcd_txn_request *body);
 

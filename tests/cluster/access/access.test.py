@@ -69,11 +69,12 @@ ROUTES = [
     own("GET /v1/leases", ANYONE),
     own("GET /v1/locks", ANYONE),
     own("GET /v1/watch", ANYONE),
-    own("POST /v1/acquire", ANYONE, LOCK, {"name": "job", "table": "none"}),
+    own("POST /v1/acquire", KEYS, LOCK, {"name": "k", "table": "none"}),
+    own("POST /v1/acquire", ANYONE, LOCK, {"name": "k", "table": "none", "adopt": "0" * 32}),
     own("POST /v1/renew", ANYONE, LOCK, NO_LOCK),
     own("POST /v1/release", ANYONE, None, NO_LOCK),
-    own("POST /v1/hand-over", ANYONE, OPERATE, {"name": "job", "to": "n1"}),
-    own("POST /v1/force-release", ANYONE, OPERATE, {"name": "job"}),
+    own("POST /v1/hand-over", ROOT, OPERATE, {"name": "job", "to": "n1"}),
+    own("POST /v1/force-release", ROOT, OPERATE, {"name": "job"}),
     own("POST /v1/hand-over", ROOT, OPERATE, {**STORE_LEASE, "to": "n1"}),
     own("POST /v1/force-release", ROOT, OPERATE, STORE_LEASE),
     own("POST /v1/leader", ROOT, OPERATE, {"group": 65534, "to": "n1"}),
@@ -278,7 +279,7 @@ def with_users(title, flags, open_to_all):
 def with_a_file():
     rights = {"reader": (), "locker": (LOCK,), "writer": (LOCK, WRITE), "operator": (OPERATE,)}
     file = SCRATCH / "permissions.json"
-    file.write_text(json.dumps({"locker": {"locks": ["job"]}, "writer": {"locks": [""]},
+    file.write_text(json.dumps({"locker": {"locks": ["k"]}, "writer": {"locks": [""]},
                                 "operator": {"operate": True}}))
     file.chmod(0o600)
     for name in rights:
@@ -307,11 +308,11 @@ def with_derived_certificates():
     _, port = logins.start_member(SCRATCH / "derived", *key.flags())
     root = Caller(port, certificate=key.issue("root", port))
     fill(root)
-    ann = Caller(port, certificate=key.issue("ann", port, "--write", "k", "--write", "job"))
+    ann = Caller(port, certificate=key.issue("ann", port, "--write", "k"))
     bob = Caller(port, certificate=key.issue("bob", port))
 
     def with_keys(route):
-        return "denied" if route.user in (ALL_KEYS, ROOT) or route.file == OPERATE else "ok"
+        return "denied" if route.user in (ALL_KEYS, ROOT) else "ok"
 
     def without_rights(route):
         return "denied" if route.user == KEYS or route.path == "/v1/acquire" else with_keys(route)

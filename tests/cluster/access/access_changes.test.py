@@ -185,6 +185,8 @@ def migration(source):
     other.must("auth/role/grant", name="app",
                perm={"permType": "READWRITE", "key": "AA==", "range_end": "AA=="})
     status, _, err = migrate(source, other, ROOT, "--to-user", f"ann:{PASSWORD}")
+    suite.check("a_user_without_root_is_refused", status == 1 and "--keys-only" in err, err)
+    status, _, err = migrate(source, other, ROOT, "--to-user", f"ann:{PASSWORD}", "--keys-only")
     suite.check("also_if_it_copies_only_keys", status == 0 and '"k/" is not copied' in err, err)
 
 

@@ -120,8 +120,14 @@ def check_diskless():
                        "--listen-client", f"127.0.0.1:{port}"], stdout=log, stderr=log)
     tool = Tool(port)
     assert wait_for(lambda: tool("lock", "up", "--wait", "5s", "--detach")[0] == 0)
-    tool.check("a_diskless_cluster_says_why_it_has_no_end", 1, ["--diskless"],
-               "cert", "ann", "--valid-for", "1d", "--out", SCRATCH / "diskless")
+    folder = SCRATCH / "diskless"
+    tool.must("cert", "ann", "--valid-for", "1s", "--out", folder)
+    status = [TENURE, "status", "--endpoints", f"https://127.0.0.1:{port}",
+              "--ca", folder / "cluster-ca.pem", "--cert", folder / "client.pem",
+              "--key", folder / "client.key"]
+    suite.check("a_certificate_expires_at_a_diskless_cluster",
+                wait_for(lambda: "expired" in "".join(cluster.run(status)[1:])),
+                cluster.run(status))
 
 
 def main():

@@ -159,10 +159,13 @@ def users(store, log):
     store.post("/v1/members/remove", {"name": "one"})
     log.expect("no_right_for_members", "/v1/members/remove", "denied", user="ann",
                details={"name": "one"})
+    store.post("/v1/force-release", {"name": "job"})
+    log.expect("no_right_to_unlock", "/v1/force-release", "denied", user="ann",
+               details={"name": "job"})
+    log_in(store, "root")
     store.post("/v1/acquire", {"name": "job", "wait_ms": 20000, "ttl_ms": 60000})
     store.post("/v1/force-release", {"name": "job"})
-    log.expect("a_forced_unlock", "/v1/force-release", user="ann", details={"name": "job"})
-    log_in(store, "root")
+    log.expect("a_forced_unlock", "/v1/force-release", user="root", details={"name": "job"})
     if GRPC:
         caller(store).grpc("etcdserverpb.KV/Put", b"\x0a\x01g")
         log.expect("a_put_by_grpc", "Put", user="root", keys=puts("g"), count=1)

@@ -159,8 +159,8 @@ def during_a_move(stage):
     suite.check(f"{stage}_takes_the_user_from_the_certificate", seen == [200, 200, 403], seen)
     status = json.loads(ann.settled("GET", "/v1/status")[1])
     suite.check(f"{stage}_gives_the_page_its_user", status.get("certificate_user") == "ann", status)
-    seen = [acquire(bob, "a")[0], acquire(Caller(port), "b")[0]]
-    suite.check(f"{stage}_leaves_locks_open", seen == [200, 200], seen)
+    seen = [acquire(caller, "k")[0] for caller in (bob, Caller(port), ann)]
+    suite.check(f"{stage}_applies_the_roles_to_locks", seen == [403, 401, 200], seen)
 
 
 def with_a_file():

@@ -176,7 +176,7 @@ def a_password_counts_before_a_certificate(member):
     check("a_lock_has_the_rights_of_the_user",
           [ca, "--cert=app/client.pem", "--key=app/client.key", "--user=ann",
            "--password-file=password"], 0, "", "lock /ann/l --wait 25s --ttl 60s -- true")
-    changes = ("lock /b -- true", "hold /b -- true", "unlock --force /b", "leader drop",
+    changes = ("lock /b -- true", "unlock --force /b", "leader drop",
                "members remove optional", "compare")
     check("and_not_those_of_the_certificate", [KEY, ann], 1, 'user "ann" lacks', *changes)
     check("a_certificate_hides_no_wrong_password", [KEY, "--user=ann:wrong"], 1,

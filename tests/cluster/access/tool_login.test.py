@@ -16,7 +16,7 @@ from logins import PASSWORD, Caller  # noqa: E402
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="tool-login-"))
 ROOT = ["--user", f"root:{PASSWORD}"]
 COMMANDS = ["status --groups", "members", "leader", "leader move n1", "locks", "who job",
-            "lock job -- true", "lock --durable job -- true", "hold job -- true", "leases",
+            "lock job -- true", "lock --durable job -- true",
             "put k v", "get k", "locks --watch --duration 300ms", "watch k --duration 2s",
             "bench put --count 3",
             f"backup {SCRATCH}/backup"]
@@ -59,9 +59,9 @@ def keeps_its_lock(port):
     root = Caller(port).log_in("root")
 
     def holder():
-        return json.loads(root.settled("GET", "/v1/who?name=long")[1]).get("holder")
+        return json.loads(root.settled("GET", "/v1/who?name=k-long")[1]).get("holder")
 
-    process = cluster.start([cluster.TENURE, "lock", "long", "--ttl", "8s", "--user",
+    process = cluster.start([cluster.TENURE, "lock", "k-long", "--ttl", "8s", "--user",
                              f"ann:{PASSWORD}", "--endpoints", f"127.0.0.1:{port}"],
                             stdout=subprocess.DEVNULL)
     cluster.wait_for(holder)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """tenure backup --all-groups, and the restore of its folder or of several files."""
-# needs: shard_member program_tenure
+# needs: shard_member program_tenure tests/wall_clock.so
 # packages: strace
 # timeout: 400
 import fcntl
@@ -10,9 +10,11 @@ import json
 import os
 import pathlib
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
+import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "house"))
@@ -51,7 +53,7 @@ class Member:
         answers = [self.process.stdout.readline().split() for _ in groups]
         assert all(one[:1] == ["TN_OK"] for one in answers), (
             answers, pathlib.Path(f"{self.data}.log").read_text()[-3000:])
-        return [int(one[1]) for one in answers if verb != "open"]
+        return [int(one[1]) for one in answers if verb not in ("open", "delete")]
 
     def kill(self):
         self.process.kill()
@@ -197,9 +199,14 @@ def several_files(folder, store):
         equal(f"{words[0]}_has_the_groups_in_json",
               [one["group"] for one in json.loads(tool(*words, "--json")[1])["groups"]], [0, 1, 2])
     member, foreign = alone([7], "--cluster", "other"), new_path()
-    shutil.copytree(folder, foreign)
-    expect("replacing_another_cluster's_backup_is_reported", save(foreign, member), 0,
-           'warning: this backup of cluster "other" has replaced one of cluster "tenure"')
+    shutil.copytree(folder, copy := new_path())
+    expect("another_cluster's_folder_is_not_replaced", save(copy, member), 1, "not replaced",
+           'backup of cluster "tenure", and the new one is of cluster "other"', "--endpoints")
+    shutil.copy(files[0], file := new_path())
+    expect("nor_is_its_file", tool("backup", "--group", "7", file, "--endpoints", member.endpoint),
+           1, "not replaced", 'backup of cluster "tenure"')
+    equal("both_are_unchanged", (contents(copy), neighbours(copy), contents(file.parent)),
+          (contents(folder), ["saved"], {"saved": files[0].read_bytes()}))
     done = save(foreign, member)
     suite.check("a_backup_names_its_cluster", '1 group of cluster "other"' in done[1] and
                 "warning" not in done[1], done)
@@ -216,16 +223,37 @@ def several_files(folder, store):
     suite.check("the_same_name_is_not", done[0] == 0 and "warning" not in done[1], done)
     expect("verify_of_the_list_names_the_folder", tool("backup", "--verify", folder / LIST), 1,
            "Name the folder")
-    for name, paths, status, words in (
-            ("two_files_of_a_group", [folder, files[1]], 1, "same group, 1"),
-            ("all_files_of_a_folder", [*files, folder / LIST], 1, f"of its files: {folder}/"),
-            ("a_store_among_groups", [store, files[0]], 1, "without other files"),
-            ("two_clusters", [folder, foreign], 0, "clusters with different names")):
-        expect(f"restore_of_{name}", tool("restore", *paths, "--data-dir", new_path()), status,
-               words)
+    for name, paths, words in (
+            ("two_files_of_a_group", [folder, files[1]], "same group, 1"),
+            ("all_files_of_a_folder", [*files, folder / LIST], f"of its files: {folder}/"),
+            ("a_store_among_groups", [store, files[0]], "without other files"),
+            ("two_clusters", [folder, foreign], "clusters with different names")):
+        data = new_path()
+        expect(f"restore_of_{name}", tool("restore", *paths, "--data-dir", data), 1, words)
+        equal(f"restore_of_{name}_makes_no_directory", neighbours(data), [])
     for words in (["x", "y"], ["--all-groups", "-"], ["--all-groups", "--group", "1", "x"],
-                  ["--all-groups", "--data-dir", "y", "x"], ["--all-groups", "--list", "x"]):
+                  ["--all-groups", "--data-dir", "y", "x"], ["--all-groups", "--list", "x"],
+                  ["--all-groups", "--serializable", "x"], ["--group", "1", "--serializable", "x"]):
         expect(f"wrong_usage: {' '.join(words)}", tool("backup", *words), 2)
+
+
+def invalid_dates(folder, store):
+    """The first fencing token of a new cluster is computed from the date."""
+    member, shift = alone([0]), new_path()
+    member.kill()
+    former = [file.read_bytes() for file in sorted(member.data.glob("words.*"))]
+    shifted = ["env", f"LD_PRELOAD={cluster.BUILD / 'tests' / 'wall_clock.so'}",
+               f"WALL_CLOCK_FILE={shift}", "ASAN_OPTIONS=verify_asan_link_order=0"]
+    for year in 1971, 2020, 2080:
+        shift.write_text(str(int((year - 1970 + 0.5) * 365.25 * 86400 - time.time())))
+        data = new_path()
+        for name, words in (("a_restore_of_groups", ["restore", folder, "--data-dir", data]),
+                            ("a_restore_of_the_store", ["restore", store, "--data-dir", data]),
+                            ("a_recovery", ["recover", member.data, "--yes"])):
+            expect(f"{name}_is_refused_in_{year}", tool(*words, before=shifted), 1, "Set the clock")
+        equal(f"no_directory_is_made_in_{year}", neighbours(data), [])
+    suite.check("the_refused_recovery_changes_nothing",
+                [file.read_bytes() for file in sorted(member.data.glob("words.*"))] == former != [])
 
 
 def destinations(member):
@@ -256,6 +284,109 @@ def destinations(member):
     fcntl.flock(lock := os.open(unfinished, os.O_RDONLY), fcntl.LOCK_EX)
     expect("two_backups_do_not_share_a_folder", save(folder, member), 1, "another backup")
     os.close(lock)
+
+
+def prepared_folders(member):
+    (folder := new_path()).mkdir()
+    owner = (12345, 12346) if os.geteuid() == 0 else (os.geteuid(), os.getegid())
+    os.chown(folder, *owner)
+    folder.chmod(0o2750)
+    for name in "an_empty_folder", "a_former_backup":
+        status, found = save(folder, member)[0], folder.stat()
+        equal(f"{name}_keeps_its_owner_and_mode",
+              (status, found.st_uid, found.st_gid, found.st_mode & 0o7777), (0, *owner, 0o2750))
+    former = contents(folder)
+    member.do("add", [0])
+    for name, fault, words in (("a_closed_parent", "/^mkdir:error=EACCES", "parent folder"),
+                               ("a_foreign_owner", "fchown,fchmod:error=EPERM", "as that user")):
+        expect(f"{name}_gets_advice", save(folder, member, before=[
+            "env", "ASAN_OPTIONS=detect_leaks=0", "strace", "-o", new_path(), f"--inject={fault}"]),
+            1, words, "folder inside")
+    equal("and_the_folder_stays", (contents(folder), neighbours(folder)), (former, ["saved"]))
+
+
+def lost_groups():
+    member, folder = alone([0, 1, 2]), new_path()
+    assert save(folder, member)[0] == 0
+    member.kill()
+    member = Member("a", data=member.data)
+    member.do("open", [0, 1])
+    member.do("add", [0, 1])
+    assert (done := tool("groups", "dissolve", "2", "--yes", "--endpoints",
+                         member.endpoint))[0] == 0, done
+    expect("a_dissolved_group_leaves_the_folder", save(folder, member), 0, "2 groups")
+    member.kill()
+    former, member = contents(folder), alone([0])
+    member.do("add", [0] * 20)  # so that only the missing group is in the way
+    expect("a_lost_group_does_not", save(folder, member), 1, "not replaced", "group 1")
+    equal("its_backup_stays", (contents(folder), neighbours(folder)), (former, ["saved"]))
+    member.kill()
+
+
+def emptied_groups():
+    """A program that has lost its data opens the same groups again."""
+    member, folder, file = alone([0, 1]), new_path(), new_path()
+    member.do("add", [1] * 20)
+
+    def save_one():
+        return tool("backup", "--group", "1", file, "--endpoints", member.endpoint)
+
+    assert save(folder, member)[0] == save_one()[0] == 0
+    member.kill()
+    data, former, member = member.data, (contents(folder), file.read_bytes()), alone([0, 1])
+    member.do("add", [0] * 20)
+    expect("an_emptied_group_replaces_no_folder", save(folder, member), 1, "not replaced",
+           "group 1")
+    expect("and_no_file", save_one(), 1, "not replaced", "group 1")
+    equal("both_stay", (contents(folder), file.read_bytes()), former)
+    member.kill()
+    member = Member("a", data=data)
+    member.do("open", [0])
+    member.do("add", [0])
+    member.do("delete", [1])
+    member.do("open", [1])
+    member.do("add", [1])
+    expect("a_group_that_was_founded_anew_replaces_its_backup", save(folder, member), 0, "2 groups")
+    member.kill()
+
+
+def restored_clusters():
+    """The timer of a restored cluster writes to the folder from which it was restored."""
+    member, folder = alone([0], "--cluster", "shop"), new_path()
+    assert save(folder, member)[0] == 0
+    member.kill()
+    for name, status, words in (("renamed", 1, "restored under a new name, move the former backup"),
+                                ("shop", 0, '1 group of cluster "shop"')):
+        data = new_path()
+        assert tool("restore", folder, "--cluster", name, "--data-dir", data)[0] == 0
+        member = Member("a", "--cluster", name, data=data)
+        member.do("open", [0])
+        member.do("add", [0])
+        expect(f"the_next_backup_after_a_restore_as_{name}", save(folder, member), status, words)
+        member.kill()
+
+
+def lagging_member():
+    """c has missed the founding of group 1."""
+    peers = ",".join(f"{name}=127.0.0.1:{port}" for name, port in zip("abc", cluster.free_ports(3)))
+    a, b, c = (Member(name, "--peers", peers) for name in "abc")
+    c.do("open", [0], "c")
+    c.do("add", [0])
+    c.kill()
+    a.do("open", [1], "a")
+    a.do("add", [1])
+    for member in a, b:
+        cluster.freeze(member.process)
+    c = Member("c", "--peers", peers, data=c.data)
+    c.do("open", [0], "c")
+    expect("a_list_that_no_quorum_confirms_fails", save(new_path(), c, more=["--timeout", "3s"]),
+           1, "no quorum confirms")
+    for member in a, b:
+        member.process.send_signal(signal.SIGCONT)
+    expect("with_the_quorum_the_list_is_whole",
+           save(new_path(), c, a, more=["--timeout", "30s"]), 0, "2 groups")
+    for member in a, b, c:
+        member.kill()
 
 
 def faults(member, calls, fault, exchanges):
@@ -301,13 +432,16 @@ def many_groups():
 def main():
     folder = placed_groups()
     bad_folders(folder)
-    several_files(folder, with_store())
+    store = with_store()
+    several_files(folder, store)
+    invalid_dates(folder, store)
     member = alone([])
     assert cluster.wait_for(lambda: tool("groups", "--endpoints", member.endpoint)[0] == 0)
     expect("a_cluster_without_groups_fails", save(new_path(), member), 1, "no group")
     member.do("open", [0, 1])
     member.do("add", [0, 1])
     destinations(member)
+    prepared_folders(member)
     for calls, fault in (("fsync", "signal=KILL"), ("unlinkat", "signal=KILL"),
                          ("fsync", "error=ENOSPC"), ("pwrite64", "error=ENOSPC")):
         faults(member, calls, fault, True)
@@ -316,6 +450,10 @@ def main():
                 "unlinkat", "signal=KILL"):
             faults(member, calls, fault, False)
     member.kill()
+    lost_groups()
+    emptied_groups()
+    restored_clusters()
+    lagging_member()
     many_groups()
 
 

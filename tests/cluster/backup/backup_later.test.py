@@ -62,12 +62,15 @@ def tokens_rise():
 def goes_on_after_a_wrong_clock():
     folder = SCRATCH / "backups"
     folder.mkdir()
-    ahead = folder / "c-20990101T000000Z.backup"
+    store = Store(SCRATCH, "c", "--backup-to", folder, "--backup-every", "1h", "--backup-keep", 1)
+    store.start().wait_open()
+    first, = cluster.wait_for(lambda: list(folder.glob("*.backup")))
+    store.stop()
+    ahead = first.rename(folder / f"c-2099{first.name[len('c-2099'):]}")
     half = folder / "c-20200101T000000Z.backup.unfinished"
     foreign = folder / "d-20200101T000000Z.backup.unfinished"
-    for path in (ahead, half, foreign):
+    for path in (half, foreign):
         path.write_bytes(b"")
-    store = Store(SCRATCH, "c", "--backup-to", folder, "--backup-every", "1h", "--backup-keep", 1)
     store.start().wait_open()
     cluster.wait_for(lambda: not ahead.exists())
     made = list(folder.glob("*.backup"))

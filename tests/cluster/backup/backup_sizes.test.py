@@ -48,13 +48,11 @@ def accepts_empty_pieces():
 
         def do_POST(self):
             self.rfile.read(int(self.headers["Content-Length"]))
-            if not self.path.endswith("/snapshot"):
-                self.send_error(404)
-                return
+            answer = lines if self.path.endswith("/snapshot") else ['{"header":{"revision":"1"}}']
             self.send_response(200)
             self.send_header("Transfer-Encoding", "chunked")
             self.end_headers()
-            for line in [*lines, ""]:
+            for line in [*answer, ""]:
                 self.wfile.write(f"{len(line):x}\r\n{line}\r\n".encode())
 
         def log_message(self, *_):

@@ -3,6 +3,7 @@
 
 The store has history, leases and users. TN_BACKUP_KEYS sets the number of its keys.
 """
+import hashlib
 import json
 import os
 import pathlib
@@ -49,12 +50,18 @@ def state_of(store):
             len(store.must("lease/timetolive", ID=77, keys=True)["keys"]))
 
 
+def is_same(backup, whole):
+    """Is it a whole backup of the same store? The member's ceiling in its head may have risen."""
+    return (backup[:24] == whole[:24] and backup[32:-32] == whole[32:-32] and
+            backup[-32:] == hashlib.sha256(backup[:-32]).digest())
+
+
 def writes_to_standard_output(store, whole):
     for name, words in {"a_dash": ["-"], "a_dash_with_json": ["-", "--json"],
                         "dev_fd_1": ["/dev/fd/1"]}.items():
         status, out, err = store.tenure("backup", *words, *ROOT, cwd=SCRATCH)
         suite.check(f"{name}_gives_the_backup_and_nothing_else",
-                    status == 0 and out == whole and "revision" in err, err)
+                    status == 0 and is_same(out, whole) and "revision" in err, err)
     status, out, err = store.tenure("backup", "-", "--json", cwd=SCRATCH)
     suite.check("a_refusal_does_not_go_into_the_pipe", status != 0 and out == b"", out[:200])
     reader, writer = os.pipe()
@@ -85,7 +92,7 @@ def keeps_pipes_and_links(store, whole):
     status, _, err = store.tenure("backup", pipe, *ROOT)
     suite.check("a_named_pipe_is_written_to",
                 status == 0 and stat.S_ISFIFO(pipe.stat().st_mode) and reader.wait(30) == 0 and
-                copy.read_bytes() == whole, err)
+                is_same(copy.read_bytes(), whole), err)
     (SCRATCH / "far").mkdir()
     link, target = SCRATCH / "link", SCRATCH / "far" / "target"
     link.symlink_to("far/next")
@@ -93,7 +100,7 @@ def keeps_pipes_and_links(store, whole):
     for name in ("nothing", "a_file"):
         status, _, err = store.tenure("backup", link, *ROOT)
         suite.check(f"a_link_to_{name}_stays",
-                    status == 0 and link.is_symlink() and target.read_bytes() == whole, err)
+                    status == 0 and link.is_symlink() and is_same(target.read_bytes(), whole), err)
         target.write_bytes(b"earlier")
     status, _, err = store.tenure("backup", link)
     suite.check("a_failure_leaves_the_file_behind_a_link",
@@ -104,7 +111,8 @@ def keeps_pipes_and_links(store, whole):
     with tempfile.TemporaryFile(dir=SCRATCH) as nameless:
         status, _, err = store.tenure("backup", f"/dev/fd/{nameless.fileno()}", *ROOT,
                                       pass_fds=[nameless.fileno()])
-        suite.check("an_open_file_is_written_to", status == 0 and nameless.read() == whole, err)
+        suite.check("an_open_file_is_written_to",
+                    status == 0 and is_same(nameless.read(), whole), err)
 
 
 def verifies(whole):

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""A cluster goes back to 0.8.0, one member at a time, under busy writers and with faults at each
-stage. A write may be unknown, but none is executed twice, or falsely called "not done".
+"""A cluster goes back to the last release, one member at a time, under busy writers and with faults
+at each stage. A write may be unknown, but none is executed twice, or falsely called "not done".
 
-Usage: busy_writers_upgrade.test.py [FOLDER of a build of 0.8.0]"""
+Usage: busy_writers_upgrade.test.py [FOLDER of a build of that release]"""
 # needs: program_tenured program_tenure client_driver
 # build: plain
 # timeout: 1500
@@ -19,7 +19,7 @@ import hosts  # noqa: E402
 import releases  # noqa: E402
 import tap  # noqa: E402
 
-RELEASE = "089be100"
+RELEASE = releases.RELEASES[-1]
 OLD_BUILD = releases.build_of(sys.argv[1] if len(sys.argv) > 1 else RELEASE, ("bin/tenured",))
 hosts.enter()
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="busy-writers-upgrade-"))
@@ -29,7 +29,7 @@ suite = tap.Suite()
 def main():
     scene = busy_writers.Scene(SCRATCH)
     for index, faults in enumerate((6, 6, 3)):
-        print(f"# n{index + 1} goes back to 0.8.0", flush=True)
+        print(f"# n{index + 1} goes back to the last release", flush=True)
         scene.members.stop(index)
         scene.programs[index] = OLD_BUILD / "bin/tenured"
         scene.start(index)

@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 """The promises of tenure/client.h, at one member and at etcd.
 
-The cases are in client_calls.c and client_writes.c. Each case also checks that the library prints
-nothing, changes no signal, and leaves no descriptor open. Arguments select the cases whose names
-contain them.
+The cases are in client_calls.c, client_writes.c and client_queue.c. Each case also checks that the
+library prints nothing, changes no signal, and leaves no descriptor open. Arguments select the cases
+whose names contain them.
 """
 # packages: etcd
-# needs: program_tenured program_tenure client_calls client_writes
+# needs: program_tenured program_tenure client_calls client_writes client_queue
 # timeout: 300
 import contextlib
 import pathlib
@@ -30,10 +30,15 @@ from cluster import BUILD, PATIENCE, TENURE, wait_for  # noqa: E402
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="client-calls-"))
 MEMBER = cluster.Cluster(1, lease="10s", scratch=SCRATCH)
 ALSO_AT_ETCD = ["conditions", "values", "changes", "compaction", "durable_lock", "transactions",
-                "guards", "lost_guards", "lists", "durable_holders"]
+                "guards", "lost_guards", "lists", "durable_holders", "any_bytes", "prefixes",
+                "guard_values"]
 OF_CLIENT_WRITES = {"transactions", "bad_writes", "later_headers", "guards", "lost_guards",
                     "plain_guard", "lists", "list_revision", "fill_for_list_memory", "list_memory",
                     "durable_holders", "plain_holders", "contact"}
+OF_CLIENT_QUEUE = {"queued_keys", "bad_operations", "any_bytes", "prefixes", "guard_values",
+                   "cancel_watch", "denials", "holders_in_table", "cancel_calls", "abandoned",
+                   "queued_updates", "hanging_calls", "no_workers", "queued_warnings",
+                   "calls_in_child", "crowd", "second_registration"}
 suite = tap.Suite()
 
 
@@ -111,7 +116,8 @@ def carry_out(endpoint, words):
 def play(case, endpoint, prefix="", **variables):
     if sys.argv[1:] and not any(word in prefix + case for word in sys.argv[1:]):
         return
-    program = "client_writes" if case in OF_CLIENT_WRITES else "client_calls"
+    program = ("client_writes" if case in OF_CLIENT_WRITES else
+               "client_queue" if case in OF_CLIENT_QUEUE else "client_calls")
     ours, theirs = socket.socketpair()
     ours.settimeout(3 * PATIENCE)
     with ours, tempfile.TemporaryFile("w+") as output:
@@ -137,7 +143,8 @@ def play_frozen():
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Relay) as relay:
         relay.daemon_threads = True
         threading.Thread(target=relay.serve_forever, daemon=True).start()
-        for case in ("contact", "list_revision", "cancel_reads", "frozen_member", "margin"):
+        for case in ("contact", "list_revision", "cancel_reads", "frozen_member", "margin",
+                     "hanging_calls"):
             play(case, f"127.0.0.1:{relay.server_address[1]}")
             thaw()
         relay.shutdown()
@@ -149,6 +156,7 @@ def play_logins():
         must(MEMBER.endpoints, *command.split())
     (SCRATCH / "password").write_text("secret\nonly the first line counts\n")
     play("logins", MEMBER.endpoints, TENURE_USER="root", TENURE_PASSWORD_FILE="password")
+    play("denials", MEMBER.endpoints)
 
 
 def play_etcd():
@@ -168,16 +176,19 @@ def play_etcd():
 def main():
     """A new member grants no plain lock for one lease time, so the other cases run first."""
     MEMBER.start_all()
-    play("no_server", f"127.0.0.1:{cluster.free_ports(1)[0]}")
+    for case in ("no_server", "queued_warnings"):
+        play(case, f"127.0.0.1:{cluster.free_ports(1)[0]}")
     play_etcd()
     assert wait_for(lambda: tool(MEMBER.endpoints, "put", "ready", "yes")[0] == 0), MEMBER.log(0)
     play_frozen()
     for case in ("bad_arguments", *ALSO_AT_ETCD, "several_holders", "bad_writes", "later_headers",
-                 "fill_for_list_memory", "list_memory"):
+                 "fill_for_list_memory", "list_memory", "queued_keys", "cancel_watch",
+                 "queued_updates", "second_registration", "no_workers", "calls_in_child"):
         play(case, MEMBER.endpoints)
     MEMBER.wait_ready()
     for case in ("bad_options", "plain_lock", "forced_unlock", "cancel_lock", "child_process",
-                 "threads", "later_locks", "many_locks", "plain_guard", "plain_holders"):
+                 "threads", "later_locks", "many_locks", "plain_guard", "plain_holders",
+                 "bad_operations", "holders_in_table", "cancel_calls", "abandoned", "crowd"):
         play(case, MEMBER.endpoints)
     play_logins()
 

@@ -35,7 +35,7 @@ USES_THE_FUNCTIONS = """int main(void)
     struct tn_client *client;
     struct tn_lock *lock;
     return open_client(&client, NULL, 0) ||
-           tn_client_lock(client, "/app/steps", NULL, 20 * TN_SECOND, &lock, NULL, 0) ||
+           tn_client_lock(client, "/locks/app/steps", NULL, 20 * TN_SECOND, &lock, NULL, 0) ||
            !may_begin(lock, TN_MILLISECOND) || may_begin(lock, 60 * TN_SECOND);
 }
 """
@@ -97,6 +97,11 @@ def check_short_programs():
     counters = [Program(path) for _ in range(6)]
     suite.check("six_processes_count_to_six", all(one.succeeds() for one in counters) and
                 must("get", "/app/count").split()[-1] == "6", counters)
+    status, out, err = cluster.run([compiled("gets.c", GUIDE.block("print_result")), "/app/count",
+                                    "/app/missing"], cwd=SCRATCH, env=AS_APP)
+    suite.check("the_event_loop_gets_each_result", status == 1 and
+                out.strip() == "/app/count is 6" and "/app/missing: there is no key" in err,
+                [status, out, err])
     text = replaced(GUIDE.block("open_client"), PRINTED["TENURE_ENDPOINTS"], ",".join(URLS))
     text += GUIDE.block("serve_as")
     steps = Program(compiled("steps.c", text + GUIDE.block("may_begin") + USES_THE_FUNCTIONS),
@@ -113,7 +118,7 @@ def check_guard():
                 report.succeeds() and len(report.lines(r"part \d, token [1-9]\d*")) == 3, report)
     guard = Program(compiled("guard.cpp", (TESTS / "cxx/guard.cpp").read_text()))
     if guard.prints("holds"):
-        must("unlock", "--force", "/app/forced")
+        must("unlock", "--force", "/locks/app/forced")
     suite.check("the_guard_releases_moves_and_reports_a_loss", guard.succeeds(), guard)
 
 
@@ -153,14 +158,14 @@ def check_example():
     assert first.prints("the settings are complete") and wait_for(first.tokens), first
     second = Program(path)
     check_faults(first, second)
-    must("unlock", "--force", "/app/active")
+    must("unlock", "--force", "/locks/app/active")
     suite.check("the_standby_follows_a_lost_lock", wait_for(second.tokens) > first.tokens() and
                 first.lines("stopped"), [first, second])
     second.process.terminate()
     suite.check("sigterm_passes_the_lock_on", second.succeeds() and second.lines("stopped") and
                 wait_for(lambda: first.tokens()[1:] > second.tokens()), [first, second])
     third = Program(path)
-    who = ["who", "/app/active", "--json"]
+    who = ["who", "/locks/app/active", "--json"]
     assert wait_for(lambda: cluster.last_object(must(*who)).get("waiters"))
     third.process.terminate()
     suite.check("sigterm_ends_a_wait", third.succeeds() and not third.tokens(), third)
@@ -172,7 +177,7 @@ def main():
     MEMBERS.start_all()
     await_members()
     assert wait_for(lambda: tool("cert", "--list")[0] == 0)
-    must(*GUIDE.inline("tenure cert app --write /app/").split()[1:])
+    must(*GUIDE.inline("tenure cert app --write /app/ --write /locks/app/").split()[1:])
     check_short_programs()
     check_guard()
     check_example()

@@ -32,6 +32,10 @@ PROGRAM = os.environ.get("CLIENT_POOL_PROGRAM", BUILD / "tests/client_pool")
 LONG = 30000  # milliseconds, for a call that must succeed
 SHORT = 200  # for one that can't
 ATTEMPTS_MAX = 8
+SLOTS = 16  # for the checks of registrations
+KEEPALIVE = "/v3/lease/keepalive"
+ERROR_TEXTS, NO_ATEXIT = "0x2", "0x80000"  # flags of OPENSSL_init_crypto()
+OWN_PROCESS_IDS = ("unshare", "--map-root-user", "--pid", "--kill-child")
 TLS = ("ca=ca.pem", "cert=used.pem", "key=used.key")
 ANSWER = {"header": {"revision": "1"}, "succeeded": True, "in_use": False,
           "kvs": [{"key": "aw==", "value": "dg==", "mod_revision": "1"}]}
@@ -60,6 +64,7 @@ class Server:
         self.answers.set()
         self.closes_after = self.drops_at = self.loses = None  # a path
         self.delays = {}  # seconds, by path
+        self.valid_ms = 60000  # of a grant
         self.context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER) if secure else None
         if secure:
             self.context.load_cert_chain(SCRATCH / "node.pem", SCRATCH / "node.key")
@@ -100,7 +105,7 @@ class Server:
             return True
         time.sleep(self.delays.get(path, 0))
         if path == "/v1/acquire":
-            event = json.dumps(fake_server.granted()).encode() + b"\n"
+            event = json.dumps(fake_server.granted(self.valid_ms)).encode() + b"\n"
             connection.wire.sendall(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
                                     b"%x\r\n%s\r\n" % (len(event), event))
             return True
@@ -116,10 +121,10 @@ class Server:
     def open(self):
         return [connection for connection in self.connections if connection.is_open]
 
-    def cut(self):
-        for connection in self.open():
+    def cut(self, which=None):
+        for connection in filter(which, self.open()):
             socket.socket.shutdown(connection.wire, socket.SHUT_RDWR)
-        assert wait_for(lambda: not self.open())
+        assert wait_for(lambda: not any(filter(which, self.open())))
 
     def stop(self):
         self.listener.shutdown(socket.SHUT_RDWR)
@@ -127,10 +132,11 @@ class Server:
 
 
 class Program:
-    def __init__(self, *options):
+    def __init__(self, *options, prefix=(), **variables):
         self.why = ""
         self.process = subprocess.Popen(
-            [PROGRAM, *options], cwd=SCRATCH, env=cluster.environment(TENURE_TIMEOUT="600s"),
+            [*prefix, PROGRAM, *options], cwd=SCRATCH,
+            env=cluster.environment(TENURE_TIMEOUT="600s", **variables),
             text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         cluster.started.append(self.process)
 
@@ -236,24 +242,40 @@ def a_handshake_outlives_its_call():
     program.close()
 
 
-def few_handshakes_run_at_once_and_a_release_passes_them():
-    server = Server(secure=True)
-    program = Program(server.endpoints, *TLS)
-    program.must("lock")
+def fill_handshakes(server, program):
+    """Returns the event that lets them go on. Later handshakes are served."""
     server.greets.clear()
+    program.must("disconnect")
     before = len(server.connections)
     program("start", 40)
     assert wait_for(lambda: len(server.connections) >= before + ATTEMPTS_MAX)
     assert program("get", SHORT) != 0
-    assert len(server.connections) == before + ATTEMPTS_MAX
     stuck, server.greets = server.greets, threading.Event()
     server.greets.set()
-    calls = next(one for one in server.connections if "/v1/acquire" not in one.paths)
-    socket.socket.shutdown(calls.wire, socket.SHUT_RDWR)
+    return stuck, len(server.connections) - before
+
+
+def few_handshakes_run_at_once_and_a_release_passes_them():
+    server = Server(secure=True)
+    program = Program(server.endpoints, *TLS)
+    program.must("lock")
+    stuck, count = fill_handshakes(server, program)
+    assert count == ATTEMPTS_MAX
     program.must("unlock")
     assert program("join") == 40  # on the connection of the release, if on no other
     stuck.set()
     program.close()
+
+
+def a_renewal_passes_the_handshakes_of_others():
+    server = Server(secure=True)
+    server.valid_ms = 10000
+    program = Program(server.endpoints, *TLS)
+    program.must("lock")
+    stuck, _ = fill_handshakes(server, program)
+    assert wait_for(lambda: server.count("/v1/renew") > 0)
+    program.must("unlock")
+    stuck.set()
 
 
 def after_a_timeout_handshakes_begin_one_after_the_other():
@@ -367,9 +389,9 @@ def new_certificates_retire_idle_connections_but_no_session():
     server = Server(secure=True)
     program = Program(server.endpoints, *TLS)
     program.must("lock")
-    of_lock = server.open()
+    of_lock = [one for one in server.open() if "/v1/acquire" in one.paths]
     program.must("get")
-    idle = server.connections[-1]
+    idle = next(one for one in server.open() if "/v3/kv/range" in one.paths)
     use_certificate("node")
     program("skip", 2)
     program.must("get")
@@ -395,12 +417,127 @@ def files_that_do_not_load_leave_the_former_certificates():
     assert server.connections[-1].user == "node"
 
 
-def the_client_works_in_a_handler_of_exit():
+def one_file_may_have_certificate_and_key():
     server = Server(secure=True)
-    program = Program(server.endpoints, *TLS)
+    both = SCRATCH / "both.pem"
+    both.write_text((SCRATCH / "used.pem").read_text() + (SCRATCH / "used.key").read_text())
+    Program(server.endpoints, "ca=ca.pem", f"cert={both}").must("get")
+    assert server.connections[0].user == "client"
+    alone = subprocess.run([PROGRAM, "cert=used.pem"], cwd=SCRATCH, input="", text=True,
+                           capture_output=True, env=cluster.environment(), check=False)
+    assert "give --key" in alone.stderr, alone.stderr
+
+
+def an_isolated_client_reads_no_variable():
+    Program(Server().endpoints, "isolated", TENURE_USER="ann", TENURE_CACERT="missing",
+            TENURE_CLUSTER_KEY_FILE="missing").must("get")
+    server = Server(secure=True)
+    files = {"ETCDCTL_CACERT": "ca.pem", "ETCDCTL_CERT": "used.pem", "ETCDCTL_KEY": "used.key"}
+    Program(f"endpoints=https://127.0.0.1:{server.port}", **files).must("get")
+    program = Program(f"endpoints=https://127.0.0.1:{server.port}", "isolated", **files)
+    assert program("get", 0) != 0 and "is not accepted" in program.why, program.why
+
+
+def a_disconnect_leaves_only_the_session_of_a_lock():
+    server = Server()
+    program = Program(server.endpoints)
     program.must("lock")
-    program.must("exit", 7)
+    fill_pool(server, program, 5)
+    program.must("disconnect")
+    assert program("sockets", 1) == 1
+    assert wait_for(lambda: [one.paths[-1] for one in server.open()] == ["/v1/acquire"])
+    program.must("get")
+    program.must("unlock")
+
+
+def few_registrations_check_at_once_and_all_else_passes_them():
+    server = Server()
+    program = Program(server.endpoints)
+    program.must("register", 40)
+    server.loses = KEEPALIVE
+    program.must("update", 0)
+    assert wait_for(lambda: server.count(KEEPALIVE) >= SLOTS)
+    for word in ("lock", "get", "unlock"):
+        program.must(word)
+    assert server.count(KEEPALIVE) == SLOTS
+    server.loses = None
+    server.cut(lambda connection: connection.is_frozen)
+    assert wait_for(lambda: server.count("/v3/kv/range") >= 1 + 40)
+
+
+def holder(server, **variables):
+    program = Program(server.endpoints, *TLS, **variables)
+    program.must("lock")
+    program.must("register", 1)
+    return program
+
+
+def the_client_works_in_a_handler_of_exit():
+    for variables in ({}, {"OPENSSL_FIRST": NO_ATEXIT}):
+        program = holder(Server(secure=True), **variables)
+        program.must("exit", 7)
+        assert "held=1 active=1 sending=0 closed=0" in program.why, program.why
+        assert program.process.wait(PATIENCE) == 7
+
+
+def expect_stop(program, state):
+    assert program("exit", 7) != 0 and state in program.why, program.why
+    assert "the process is exiting" in program.why, program.why
     assert program.process.wait(PATIENCE) == 7
+
+
+def the_cleanup_of_openssl_at_exit_waits_for_a_thread_but_not_for_ever():
+    for milliseconds, skipped, sending in ((300, -600, 0), (600000, 5, 1)):
+        program = holder(Server(secure=True), OPENSSL_FIRST=ERROR_TEXTS)
+        program.must("slow_send", milliseconds)
+        program("skip", skipped)
+        expect_stop(program, f"held=0 active=0 sending={sending}")
+
+
+def a_busy_program_can_exit():
+    server = Server(secure=True)
+    for _ in range(int(os.environ.get("CLIENT_POOL_EXITS", "3"))):
+        program = holder(server, OPENSSL_FIRST=ERROR_TEXTS)
+        program.must("busy", 4)
+        expect_stop(program, "held=0 active=0")
+        program = holder(server)
+        program.must("busy", 4)
+        program.must("exit", 7)
+        assert program.process.wait(PATIENCE) == 7
+
+
+def a_warning_may_exit():
+    """The handler closes the registration whose thread it runs on."""
+    for variables, state in (({}, "closed=0"), ({"OPENSSL_FIRST": ERROR_TEXTS}, "is exiting")):
+        program = holder(Server(secure=True), **variables)
+        print("update 1", file=program.process.stdin, flush=True)
+        assert program.process.wait(PATIENCE) == 7
+        assert state in program.process.stdout.read()
+
+
+def a_child_closes_the_connections_of_its_parent():
+    server = Server(secure=True)
+    program = holder(server)
+    assert program("sockets", 1) >= 2 and program("child_sockets") == 0
+    connections = len(server.connections)
+    program.must("get")
+    assert len(server.connections) == connections
+    program.must("unlock")
+
+
+def a_copy_without_handlers_leaves_the_lock_alone(prefix=()):
+    server = Server()
+    program = Program(server.endpoints, prefix=prefix)
+    program.must("lock")
+    program.must("copy", len(prefix))
+    program.must("get")
+    program.must("unlock")
+
+
+def a_copy_with_the_same_process_id_leaves_the_lock_alone():
+    if subprocess.run([*OWN_PROCESS_IDS, "true"], capture_output=True, check=False).returncode:
+        return "no namespaces here"
+    return a_copy_without_handlers_leaves_the_lock_alone(OWN_PROCESS_IDS)
 
 
 def fork_waits_for_a_thread_in_openssl():
@@ -432,6 +569,7 @@ def main():
                  a_name_may_get_another_address, calls_leave_a_frozen_address_of_a_name,
                  short_locks_leave_a_frozen_endpoint, a_handshake_outlives_its_call,
                  few_handshakes_run_at_once_and_a_release_passes_them,
+                 a_renewal_passes_the_handshakes_of_others,
                  after_a_timeout_handshakes_begin_one_after_the_other,
                  fewer_handshakes_run_at_once_at_a_near_server,
                  a_call_stays_at_a_busy_endpoint_that_answers_others,
@@ -442,6 +580,14 @@ def main():
                  a_write_may_outlast_its_round_within_the_limit_of_its_call,
                  new_certificates_retire_idle_connections_but_no_session,
                  files_that_do_not_load_leave_the_former_certificates,
+                 one_file_may_have_certificate_and_key, an_isolated_client_reads_no_variable,
+                 a_disconnect_leaves_only_the_session_of_a_lock,
+                 few_registrations_check_at_once_and_all_else_passes_them,
+                 the_cleanup_of_openssl_at_exit_waits_for_a_thread_but_not_for_ever,
+                 a_busy_program_can_exit, a_warning_may_exit,
+                 a_child_closes_the_connections_of_its_parent,
+                 a_copy_without_handlers_leaves_the_lock_alone,
+                 a_copy_with_the_same_process_id_leaves_the_lock_alone,
                  the_client_works_in_a_handler_of_exit, fork_waits_for_a_thread_in_openssl,
                  fork_does_not_wait_for_the_network):
         if sys.argv[1:] and not any(word in case.__name__ for word in sys.argv[1:]):
@@ -450,8 +596,11 @@ def main():
         use_certificate("client")
         fault = ""
         try:
-            case()
-        except (AssertionError, ValueError):  # ValueError: the program has died
+            if obstacle := case():
+                suite.skip(case.__name__, obstacle)
+                continue
+        # ValueError: the program has died.
+        except (AssertionError, ValueError, subprocess.TimeoutExpired):
             fault = traceback.format_exc()
         suite.check(case.__name__, not fault, fault)
 

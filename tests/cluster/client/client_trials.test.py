@@ -421,18 +421,6 @@ def a_login_carries_no_refused_token(cell):
 
 
 @row(is_quick=True)
-def a_password_without_tls_gets_one_warning(cell):
-    """The client has the option `ca`, so its user expects TLS."""
-    for has_tls in (True, False):
-        cell.open_gateway(has_tls, user="root:secret")
-        for _ in range(2 if cell.has("memory") else 1):
-            cell.succeed("durable")
-        warnings = [text for text in cell.driver.warnings if "password" in text]
-        assert len(warnings) == (0 if has_tls else 1), cell.driver.warnings
-    yield
-
-
-@row(is_quick=True)
 def the_text_of_other_clients_stays_on_its_line(cell):
     text = "x\nforged \x1b[2J"
     blocked, labelled = cell.name(), cell.name()

@@ -184,7 +184,7 @@ def check_leader():
         return Program(["sh", "-c", f"exec {command}"])
 
     def queue_length():
-        return len(must("get", "--prefix", "--keys-only", "/app/leader/").split())
+        return len(must("get", "--prefix", "--keys-only", "/locks/app/leader/").split())
 
     commands = commands_of(LEADER, "jq")
     yield "there_is_no_leader", all_find("")
@@ -202,7 +202,7 @@ def check_write():
     def start(language):
         must("put", "/app/request", "yes")
         program = Program(commands[language])
-        assert wait_for(lambda: must("get", "--prefix", "/app/reporter/")), program
+        assert wait_for(lambda: must("get", "--prefix", "/locks/app/reporter/")), program
         return program
 
     def state():
@@ -214,10 +214,10 @@ def check_write():
         yield f"{language}_writes_under_its_lock", (
             start(language).finish(f"{report}\n") == 0 and state() == (report, False))
         program = start(language)
-        must("unlock", "--force", "--durable", "/app/reporter")
+        must("unlock", "--force", "--durable", "/locks/app/reporter")
         yield f"{language}_writes_nothing_after_its_lock", (
             program.finish("late\n") != 0 and state() == (report, True))
-        must("del", "--prefix", "/app/reporter/")  # a program that has failed leaves it to expire
+        must("del", "--prefix", "/locks/app/reporter/")  # a failed program leaves it to expire
 
 
 def check_jobs():
@@ -281,7 +281,7 @@ def main():
     MEMBERS.start_all()
     await_members()
     assert wait_for(lambda: tool("cert", "--list")[0] == 0)
-    must(*Page(PATH).inline("tenure cert app --write /app/").split()[1:])
+    must(*Page(PATH).inline("tenure cert app --write /app/ --write /locks/app/").split()[1:])
     try:
         check_registry() if sys.argv[1:] == ["--registry"] else check_jobs()
     finally:

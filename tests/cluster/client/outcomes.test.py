@@ -109,8 +109,8 @@ def migration():
     upload, page = "/v3/maintenance/import", PAGES[0]
     said = tool(*words, pages={upload: page, "after": 1})[1]
     check_unknown("a_part_of_an_import", upload, page, said, 2)
-    assert tool("del", "--prefix", "")[0] == 0
-    said = tool(*words, pages={upload: (404, "Not Found"), "/v3/kv/put": page, **NO_SESSIONS})[1]
+    assert tool("del", "--prefix", "", "--yes")[0] == 0
+    said = tool(*words, "--keys-only", pages={"/v3/kv/put": page, **NO_SESSIONS})[1]
     check_unknown("a_plain_write_of_a_migration", "/v3/kv/put", page, said)
 
 
@@ -178,7 +178,7 @@ def gateway():
         suite.check(f"its_error_is_unknown_after {page}", "TN_ERROR_UNKNOWN" in said, said)
         said = library("get", "a", pages={"/v3/kv/range": page})
         suite.check(f"a_get_in_c_is_repeated_after {page}", said.endswith("TN_OK: \n"), said)
-    held = tool(*"lock --detach --ttl 60s door".split(), endpoints=MEMBER.endpoints)[1].split()[0]
+    held = cluster.acquire(MEMBER.endpoints, "door")["holding"]
     for words, path in (("put a 1", "/v3/kv/put"), ("lease grant 60s", "/v3/lease/grant"),
                         (f"unlock {held}", "/v1/release"),
                         ("unlock --force door", "/v1/force-release")):
@@ -226,19 +226,27 @@ def passwords():
     logins = [token for path, token in Gateway.requests if path == "/v3/auth/authenticate"]
     suite.check("a_login_carries_no_token", logins == [None, None] and "TN_OK" in said, logins)
     if not cluster.certify(SCRATCH):
-        suite.skip("warnings", "no openssl here")
+        suite.skip("passwords_and_tls", "no openssl here")
         return
-    far = f"http://0.0.0.0:{PORT}"  # reaches this machine, but is no address of loopback
-    ca = {"TENURE_CA": str(SCRATCH / "ca.pem")}
-    for name, endpoints, more, count in (("with_ca", far, ca, 1),
-                                         ("with_https", f"{far},https://localhost:{PORT}", {}, 1),
-                                         ("without_tls", far, {}, 0),
-                                         ("on_loopback", f"http://127.0.0.1:{PORT}", ca, 0)):
-        more = {"endpoints": endpoints, "TENURE_USER": "root:secret", "pages": expired, **more}
-        for client, said in (("tool", tool("get", "a", **more)[1]),
-                             ("c", library("put", "twice", **more))):
-            suite.check(f"warnings_of_a_password: {count} {name} {client}",
-                        said.count("without TLS") == count and sent("/v3/auth/authenticate"), said)
+    far = f"0.0.0.0:{PORT}"  # reaches this machine, but is no address of loopback
+    secure, ca = f"https://localhost:{PORT}", {"TENURE_CA": str(SCRATCH / "ca.pem")}
+    assert tool("put", "a", "1", TENURE_USER="root:secret")[0] == 0
+    python = ("-B", "-c", "import tenure; tenure.Client.from_environment().get('a')")
+    for name, endpoints, more, is_plain in (
+            ("beside_https", f"{far},{secure},http://{MEMBER.endpoint(0)}", {}, False),
+            ("without_tls", far, {}, True),
+            ("with_http_and_a_ca", f"http://{far}", ca, True),
+            ("with_http_beside_https", f"http://{far},{secure}", {}, True),
+            ("on_loopback_beside_https", f"127.0.0.1:{PORT},{secure}", {}, True)):
+        more = {"endpoints": endpoints, "TENURE_USER": "root:secret", "pages": expired,
+                "PYTHONPATH": str(cluster.SOURCE / "python"), **more}
+        for client, program, words in (("tool", cluster.TENURE, ("get", "a")),
+                                       ("c", cluster.BUILD / "tests/client_once", ("get", "a")),
+                                       ("python", sys.executable, python)):
+            status, said = run(program, words, **more)
+            suite.check(f"a_password_{'goes' if is_plain else 'stays'}: {name} {client}",
+                        status == 0 and (client != "c" or "TN_OK" in said) and
+                        bool(sent("/v3/auth/authenticate")) == is_plain, said)
 
 
 def main():

@@ -99,11 +99,13 @@ def repairs(servers):
                        ("lease/revoke", {"ID": lease})]:
         servers.call(path, **body)
         assert wait_for(lambda: servers.has("/r", "")), path
+        # If the answer to the write is late, only the next check ends the trouble.
+        assert wait_for(lambda: one.log.read_text().endswith("is in order again\n")), path
     assert one.does("update two") and wait_for(lambda: servers.has("/r", "two"))
     assert one.does("fork") and servers.has("/r", "two") and servers.pair("/r")["lease"] == lease
     servers.call("kv/put", key=encode("/r"))
     assert one.does("close") and not servers.pair("/r")
-    assert one.warned("is in order again") >= 3
+    assert one.warned("is in order again") >= 3, one.log.read_text()
     assert "ttl" in Registrar(servers, "/r", "", "ttl=25h").result
 
 

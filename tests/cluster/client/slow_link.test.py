@@ -56,8 +56,10 @@ class Link:
             while source.recv(1, socket.MSG_PEEK):
                 time.sleep(self.delay)
                 if rate := self.rates[way]:
-                    count = target.send(source.recv(int(rate * TICK)))
-                    self.carried[way] += count
+                    data = source.recv(int(rate * TICK))
+                    count = len(data)
+                    self.carried[way] += count  # first, because the receiver may check it at once
+                    target.sendall(data)
                 time.sleep(count / rate if rate else TICK)
         for end in (source, target):
             with contextlib.suppress(OSError):

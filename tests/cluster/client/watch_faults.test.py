@@ -183,16 +183,18 @@ class Trial:
             watch.process.terminate()
 
     def new_store(self):
-        """The proxies lead to a new cluster at once, so that the tool always reaches a member."""
-        watches = self.watch_by_proxies("/new/", self.tool("put", "/new/a", "old"))
+        """The proxies lead to a new cluster at once, so that the tool always reaches a member.
+        That cluster has overtaken the revision of the old one."""
+        revision = self.tool("put", "/new/a", "old")
+        watches = self.watch_by_proxies("/new/", revision)
         assert all(watch.gets("put /new/a old") for watch, _ in watches)
         new = Trial(f"new-{self.name}", self.store.program)
-        new.tool("put", "/new/b", "new")
+        while new.tool("put", "/new/b", "new") <= revision:
+            pass
         for watch, proxy in watches:
             proxy.ports = [int(new.host.split(":")[1])]
             proxy.cut()
-            self.check("a_store_that_has_begun_anew_is_reported", watch,
-                       watch.says("the store has gone back"))
+            self.check("another_cluster_is_reported", watch, watch.says("another cluster"))
         (program, _), (tool, _) = watches
         self.check("the_keys_are_listed_anew", program,
                    program.gets("put /new/a old", "begin", "put /new/b new", "end"))

@@ -219,6 +219,52 @@ def odd_files():
                 quiet and re.search(f"{member.folder}: .* mode 700", member.log()), member.log())
 
 
+def open_directories():
+    """A program may keep its own files in the data directory, with the modes of its umask."""
+    def make(name, mode, *entries):
+        folder = SCRATCH / name
+        folder.mkdir()
+        folder.chmod(mode)
+        for entry in entries:
+            (folder / entry).mkdir()
+        return folder
+
+    backup = SCRATCH / "open.backup"
+    for mode, entries, after in ((0o755, (), 0o700), (0o777, ("lost+found",), 0o700),
+                                 (0o770, (), 0o770), (0o1777, (), 0o1777),
+                                 (0o755, ("lost+found", "other"), 0o755)):
+        folder = make(f"m{Member.count + 1}", mode, *entries)
+        member = Member()
+        assert wait_for(member.answers), member.log()
+        if not backup.exists():
+            endpoint = f"127.0.0.1:{member.port}"
+            assert run([TENURE, "backup", backup, "--endpoints", endpoint])[0] == 0
+        member.leave()
+        suite.check(f"a_directory_of_mode {mode:o} with {entries} gets {after:o}",
+                    folder.stat().st_mode & 0o7777 == after, oct(folder.stat().st_mode))
+    for words in (["init"], ["restore", backup]):
+        folder = make(words[0], 0o755)
+        status, _, err = run([TENURE, *words, "--name", "a", "--data-dir", folder])
+        suite.check(f"tenure_{words[0]}_closes_an_empty_directory",
+                    status == 0 and folder.stat().st_mode & 0o777 == 0o700, err)
+
+
+def bootstrap_beside_join():
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        founds = ("--bootstrap", "--listen-peer", f"127.0.0.1:{cluster.free_ports(1)[0]}")
+        joins = (*founds, "--join", f"127.0.0.1:{silent.getsockname()[1]}")
+        member = Member(*joins)
+        wait_for(lambda: member.process.poll() is not None or member.answers())
+        suite.check("bootstrap_beside_join_founds_no_cluster",
+                    member.leave() != 0 and "tenure init" in member.log() and
+                    not member.folder.exists(), member.log())
+        for name, flags in (("bootstrap_alone_founds_one", founds),
+                            ("and_its_member_restarts_with_both", joins)):
+            Member.count -= 1  # the same name and directory
+            member = Member(*flags)
+            suite.check(name, wait_for(member.answers) and member.leave() == 0, member.log())
+
+
 # ---- What passes by itself ---------------------------------------------------------------
 
 def passing_problems():
@@ -410,6 +456,8 @@ try:
     systemd()
     watchdog()
     odd_files()
+    open_directories()
+    bootstrap_beside_join()
     passing_problems()
     certificates()
 finally:

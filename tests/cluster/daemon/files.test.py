@@ -32,8 +32,8 @@ def owners():
 def listing():
     folder = SCRATCH / "backups"
     folder.mkdir()
-    names = ["pod-2-20251231T235959Z.backup", "pod-0-20260101T000000Z.backup",
-             "pod-1-20260101T000000Z.backup", "a-20260101T010000Z.backup"]
+    names = ["pod-2-20251231T235959Z.backup", "pod-0-20260101T000000Z-ffffffffffffffff.backup",
+             "pod-1-20260101T000000Z.backup", "a-20260101T010000Z-0123456789abcdef.backup"]
     for name in (*names, "a-20260102T000000Z.backup.part", "lost+found"):
         (folder / name).touch()
     status, out, err = run([TENURE, "backup", "--list", str(folder)])

@@ -129,6 +129,47 @@ def wrong_usage():
     suite.check("and_that_object_says_why", last_object(said).get("error") == "usage", said)
 
 
+def unknown_variables():
+    """A start that passes the check of the variables fails, because its directory is a file."""
+    def start(**variables):
+        return run([TENURED, "--data-dir", __file__], env=cluster.environment(**variables))
+
+    for wrong, nearest in (("PEER", "PEERS"), ("peers", "PEERS"), ("REQIRE_LOGIN", "REQUIRE_LOGIN"),
+                           ("INITIAL_CLUSTR", "INITIAL_CLUSTER"), ("PORT", ""), ("X" * 600, ""),
+                           ("LISTEN_CLIENT_PORT", "LISTEN_CLIENT"), ("SERVICE_NAME", ""),
+                           ("CLUSTER_KEY", "CLUSTER_KEY_FILE")):
+        status, _, err = start(**{f"TENURED_{wrong}": "2379"})
+        suite.check(f"the_unknown_variable_{wrong[:20]}_is_refused",
+                    status == 2 and f"TENURED_{wrong[:20]}" in err and __file__ not in err
+                    and f"The nearest is TENURED_{nearest}" in err, err)
+    of_services = {f"TENURED{service}_{name}": "tcp://10.0.0.1:2379" for service in ("", "_PEERS")
+                   for name in ("SERVICE_HOST", "SERVICE_PORT", "SERVICE_PORT_CLIENTS", "PORT",
+                                "PORT_2379_TCP", "PORT_2379_TCP_PORT", "PORT_53_UDP_ADDR")}
+    err = start(**of_services)[2]
+    suite.check("those_of_kubernetes_pass", __file__ in err and "no such option" not in err, err)
+    for name, value in (("ETCD_PEER", "a"), ("TENURED_PEER", "")):
+        err = start(**{name: value})[2]
+        suite.check(f"{name}_with_{len(value)}_bytes_is_only_named",
+                    __file__ in err and f"{name} is set" in err, err)
+
+
+def root_password():
+    variables = cluster.environment(ETCD_ROOT_PASSWORD="secret")
+    one = cluster.Cluster(1, scratch=tempfile.mkdtemp(prefix="password-", dir=SCRATCH))
+    server = [TENURED, "--name", "n1", "--listen-client", one.endpoint(0), "--data-dir"]
+    expect("init", [TENURE, "init", "--name", "n1", "--data-dir", str(one.folder / "init")], 0)
+    for name in ("n1", "init"):
+        expect(f"a_root_password_is_refused_for_the_new_directory_{name}",
+               [*server, str(one.folder / name)], 2, env=variables,
+               err="tenure user add root; tenure user grant root root; tenure auth enable")
+    one.start_all().wait_ready()
+    cluster.stop_all()
+    cluster.start([*server, str(one.folder / "n1"), *one.flags], env=variables,
+                  stderr=subprocess.DEVNULL)
+    suite.check("a_used_directory_starts_with_it", wait_for(lambda: one.is_ready(0)))
+    cluster.stop_all()
+
+
 def configuration():
     path = SCRATCH / "wrong.yaml"
     path.write_text("name: a\nlaese: 1s\n")
@@ -136,12 +177,6 @@ def configuration():
            err=f"{path}:2: laese: there is no such option")
     expect("a_wrong_variable_is_named", [TENURED], 2, err="TENURED_LEASE: \"soon\"",
            env=cluster.environment(TENURED_LEASE="soon"))
-    expect("a_variable_that_is_no_option_is_named", [TENURED, "--data-dir", __file__], 2,
-           err="TENURED_PEER is set in the environment, and there is no such option",
-           env=cluster.environment(TENURED_PEER="a=x:1", TENURED_CLUSTER="c"))
-    _, _, err = run([TENURED, "--data-dir", __file__],
-                    env=cluster.environment(TENURED_SERVICE_HOST="x", TENURED_PORT_1_TCP="x"))
-    suite.check("those_of_kubernetes_are_not", "no such option" not in err, err)
     path = SCRATCH / "right.yaml"
     port = cluster.free_ports(1)[0]
     path.write_text(f"name: fromfile\nlease: 300ms\nlisten-client: 127.0.0.1:{port}\n"
@@ -243,11 +278,12 @@ def looking(one):
     at = ["--endpoints", one.endpoint(0)]
     expect("status_names_the_node", [TENURE, "status", *at], 0, out="n1 of cluster tenure")
     expect("a_free_name_is_free", [TENURE, "who", "a", *at], 0, out="a is free")
-    out = expect("lock_detached_prints_the_lock", [TENURE, "lock", "--detach", "a", "--ttl", "60s",
-                                                   "--json", "--label", "me", *at], 0)
+    out = expect("lock_detached_prints_the_lock", [TENURE, "lock", "--detach", "b", "--json",
+                                                   *at], 0)
     grant = last_object(out)
     suite.check("a_lock_has_id_and_token",
                 bool(grant.get("holding")) and grant.get("token", 0) > 0, out)
+    grant = cluster.acquire(one.endpoint(0), "a", label="me")
     out = expect("who_shows_member_and_holder", [TENURE, "who", "a", "--json", *at], 0)
     suite.check("the_holder_is_labelled",
                 last_object(out).get("holder", {}).get("label") == "me", out)
@@ -294,8 +330,6 @@ def alone_among_three():
                out=f"not connected: {reason}")
         expect(f"and_that_it_has_no_majority: n{index + 1}", [TENURE, "status", *at], 1,
                out="not ready: this node is not connected to a majority")
-        expect(f"and_who_holds_the_level_back: n{index + 1}", [TENURE, "status", *at], 1,
-               out="held back by n2, which is not connected")
         expect(f"the_port_for_members_is_no_client_port: n{index + 1}",
                [TENURE, "status", "--endpoints", f"127.0.0.1:{three.peer_ports[index]}"], 1,
                err="It may be the port for members")
@@ -313,7 +347,7 @@ def hand_over_and_leave():
            [TENURE, "lock", "demo", "--detach", "--endpoints", three.endpoint(owner)], 3)
     at = ["--endpoints", three.endpoints]
     expect("lock_works_through_any_member",
-           [TENURE, "lock", "x", "--detach", "--ttl", "60s", "--wait", "5s", "--endpoints",
+           [TENURE, "lock", "x", "--detach", "--wait", "5s", "--endpoints",
             three.endpoint((owner + 1) % 3)], 0)
     expect("who_works_at_any_node", [TENURE, "who", "x", *at], 0)
     three.members[owner].terminate()
@@ -419,6 +453,8 @@ def make_run():
 def main():
     helps_and_versions()
     wrong_usage()
+    unknown_variables()
+    root_password()
     configuration()
     refusals_of_a_member()
     one = cluster.Cluster(1, scratch=tempfile.mkdtemp(prefix="one-", dir=SCRATCH))

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """tenure migrate: from an etcd, where one is installed, and from a tenured, into a tenured.
-Into an etcd the copy is not exact."""
+Into an etcd, only --keys-only copies."""
 # packages: etcd
 # timeout: 200
 import base64
@@ -131,17 +131,23 @@ def check_time(source):
     suite.check("a_renewal_gives_the_whole_time", left(target, 500) > 4000, left(target, 500))
 
 
-def check_resumed(name, source, target):
+def check_resumed(name, source, target, *flags):
     """An interrupted run has left the marker, some keys, and one that the source has no more."""
     cluster_id = call(source, "kv/range", {"key": "AA=="})["header"]["cluster_id"]
     put(target, b"tenure-migration", cluster_id.encode())
     put(target, b"/n/00001", b"old")
     put(target, b"/gone", b"1")
-    status, result, said = migrate(source, target)
+    status, result, said = migrate(source, target, *flags)
     suite.check(f"{name}: an_interrupted_run_goes_on", status == 0
                 and pairs(source) == pairs(target), said)
-    suite.check(f"{name}: what_is_missing_is_named", result.get("exact") is (name == "tenured")
-                and ("will be missing" in said) != result["exact"], said)
+    suite.check(f"{name}: the_result_says_if_it_is_exact", result.get("exact") is (not flags), said)
+
+
+def check_inexact(source, target):
+    """The target is an etcd, which can't take the revisions."""
+    status, result, said = migrate(source, target)
+    suite.check("new_revisions_are_refused", status == 1 and result.get("error") == "inexact"
+                and "--keys-only" in said and not pairs(target), said)
 
 
 def check_refusals(source):
@@ -214,7 +220,8 @@ def main():
     if shutil.which("etcd"):
         port, other = start_etcd(), start_etcd()
         check_copy("etcd", port)
-        check_resumed("etcd", port, other)
+        check_inexact(port, other)
+        check_resumed("etcd", port, other, "--keys-only")
         check_login("etcd", port)
         check_left_open(port, other)
     else:

@@ -92,6 +92,11 @@ def at_each_member():
     suite.check("the_metrics_count_etcds_txn", counted == [
         'grpc_service="etcdserverpb.KV",grpc_method="Txn",grpc_type="unary"} 2'], counted)
 
+    gapped, numbers = open_session(a), (2**32, 2**32, 2**53, 2**53 + 1, 2**53, 2**63 - 1)
+    seen = [write(b, gapped, number, put("gaps"))[0] for number in numbers]
+    suite.check("O10_numbers_may_have_gaps",
+                seen == [200, 200, 200, 200, 412, 200] and version(a, "gaps") == 4, seen)
+
     plain = {"session": session, "number": 1, "success": [put("plain")]}
     seen = [outcome(a, "kv/txn", plain) for _ in range(2)]
     suite.check("O3_etcds_path_ignores_a_session", version(a, "plain") == 2, seen)

@@ -27,9 +27,9 @@ ETCDUTL = "etcdutl" if shutil.which("etcdutl") else "etcdctl"
 ALL = {"key": "AA==", "range_end": "AA=="}
 TLS = ["--peer-cert-file", SCRATCH / "node.pem", "--peer-key-file", SCRATCH / "node.key",
        "--peer-trusted-ca-file", SCRATCH / "ca.pem"]
-# Files that are renamed: two while a member prepares, the plan, and the three that it moves.
+# Files that are renamed: two while a member prepares, the plan, three that it moves, and etcd's.
 STEPS = ["words.1.new", ".checkpoint.new", "proxy.new", "restored.new/0", "restored.new/words.1",
-         "restored.new/words.0"]
+         "restored.new/words.0", "snap"]
 suite = tap.Suite()
 
 
@@ -101,6 +101,24 @@ def files(folder):
             for path in folder.rglob("*") if path.is_file()}
 
 
+def keep_only_member(member):
+    aside = tempfile.mkdtemp(dir=SCRATCH)
+    for path in member.folder.iterdir():
+        if path.name != "member":
+            shutil.move(path, aside)
+
+
+def rename_back(member):
+    for path in list(member.folder.glob("member/stale-*")):
+        path.rename(path.with_name(path.name.removeprefix("stale-")))
+
+
+def undo_takeover(member):
+    """Does what the server's messages advise."""
+    rename_back(member)
+    keep_only_member(member)
+
+
 def check_one_member():
     one = Member("one", ["--wal-dir", SCRATCH / "wal"])
     one.start("etcd").put("first")
@@ -120,14 +138,15 @@ def check_one_member():
     expected = one.keys()
     one.stop()
     for step in STEPS:
-        for path in one.folder.iterdir():
-            if path.name != "member":
-                (shutil.rmtree if path.is_dir() else os.unlink)(path)
+        undo_takeover(one)
         status = one.start(TENURED, kill_at=step).process.wait(120)
         suite.check(f"it_goes_on_after_a_kill_at_{step}",
                     status == -signal.SIGKILL and one.start(TENURED).keys() == expected, one.log())
         one.stop(signal.SIGKILL)
+    one.start("etcd").refuses("etcd_refuses_with_a_separate_log", "proxy")
     (one.folder / "proxy").unlink()
+    (one.folder / "member/stale-snap").rename(one.folder / "member/snap")
+    (one.folder / "switched").unlink()
     one.start(TENURED).refuses("a_removed_fence_is_noticed", "both etcd and tenured")
 
 
@@ -191,6 +210,78 @@ def check_restored_members():
         member.stop(signal.SIGKILL)
 
 
+def restore_aside(member, file):
+    """Returns the folder `member` that etcd's tool has restored in a scratch directory."""
+    scratch = pathlib.Path(tempfile.mkdtemp(dir=SCRATCH)) / "restored"
+    etcd_tool(ETCDUTL, "snapshot", "restore", file, "--name", member.name, "--data-dir",
+              str(scratch), "--initial-advertise-peer-urls", member.peer, "--initial-cluster",
+              f"{member.name}={member.peer}")
+    return scratch / "member"
+
+
+def replace_member(restored, folder):
+    shutil.rmtree(folder / "member")
+    shutil.move(restored, folder)
+
+
+def copy_over_member(restored, folder):
+    shutil.copytree(restored, folder / "member", dirs_exist_ok=True)
+
+
+def check_runbooks():
+    """etcd's common procedures for backup and restore, after a switch in place."""
+    one = Member("runbook").start("etcd")
+    one.put("before the switch")
+    one.stop()
+    one.start(TENURED).put("after the switch")
+    saved = one.keys()
+    etcd_tool("etcdctl", "snapshot", "save", "runbook.db", "--endpoints", one.client)
+    suite.check("a_job_that_copies_the_database_fails",
+                run(["cp", str(one.folder / "member/snap/db"), str(SCRATCH / "job.db")])[0] != 0)
+    for runbook in (copy_over_member, replace_member):
+        one.put(runbook.__name__)
+        latest = one.keys()
+        one.stop()
+        runbook(restore_aside(one, "runbook.db"), one.folder)
+        before = files(one.folder)
+        one.start(TENURED).refuses(f"{runbook.__name__}: is_refused", "new member/snap")
+        suite.check(f"{runbook.__name__}: nothing_is_changed", before == files(one.folder))
+        (one.folder / "member/snap").rename(SCRATCH / "snap")
+        suite.check(f"{runbook.__name__}: as_advised_the_own_data_is_served",
+                    one.start(TENURED).keys() == latest)
+        one.stop()
+        (SCRATCH / "snap").rename(one.folder / "member/snap")
+        keep_only_member(one)
+        suite.check(f"{runbook.__name__}: as_advised_the_snapshot_is_served",
+                    one.start(TENURED).keys() == saved and
+                    not (one.folder / "member/snap").exists(), one.log())
+    one.stop()
+
+    rename_back(one)  # as releases up to 0.9.0 have left a directory
+    (one.folder / "switched").unlink()
+    one.start(TENURED, kill_at="wal").process.wait(120)
+    suite.check("a_directory_of_an_earlier_release_is_renamed_in_spite_of_a_kill",
+                one.start(TENURED).keys() == saved and "member/wal is renamed" in one.log() and
+                not (one.folder / "member/snap").exists(), one.log())
+    one.put("lost by the restore")
+    one.stop()
+    shutil.rmtree(one.folder / "member")
+    suite.check("etcd_does_not_start_without_member", one.start("etcd").process.wait(120) != 0)
+    for program in (TENURED, "etcd"):
+        shutil.move(one.folder, tempfile.mkdtemp(dir=SCRATCH))
+        restore_aside(one, "runbook.db").parent.rename(one.folder)
+        suite.check(f"a_restore_of_the_whole_directory_is_served_by_{pathlib.Path(program).name}",
+                    one.start(program).keys() == saved)
+        one.stop()
+
+    other = Member("other")
+    restore_aside(one, "runbook.db").parent.rename(other.folder)
+    other.start(TENURED, listed=[one, other]).refuses("a_copy_of_a_single_voter_is_refused",
+                                                      "is not this member, other")
+    suite.check("it_runs_alone_as_advised", other.start(TENURED).keys() == saved)
+    other.stop()
+
+
 def check_three_members():
     a, b, c = members = [Member(name, TLS, "https") for name in "abc"]
     for member in members:
@@ -230,8 +321,9 @@ def check_three_members():
         member.stop(signal.SIGKILL)
     for member in members:
         member.start("etcd", listed=members).refuses(f"etcd_refuses_{member.name}", "proxy")
-    suite.check("the_files_of_etcd_are_unchanged",
-                before == [files(member.folder / "member") for member in members])
+    renamed = [{pathlib.Path(f"stale-{path}"): crc for path, crc in one.items()} for one in before]
+    suite.check("the_files_of_etcd_are_only_renamed",
+                renamed == [files(member.folder / "member") for member in members])
     for path in a.folder.glob("words.*"):
         path.unlink()
     a.start(TENURED).refuses("a_lost_node_file_is_noticed_beside_the_fence", "is missing")
@@ -246,6 +338,7 @@ def main():
     check_one_member()
     check_learner()
     check_restored_members()
+    check_runbooks()
     check_three_members()
 
 

@@ -136,43 +136,54 @@ def one_follower_waits():
         waits("c") and is_ready("c") and three.metric("c", "tenure_health") == 0
         and three.may_stop("a") == "abc" and "member_trouble" not in three.conditions("a")))
     control("c", "block", False)
-    check("K9_a_slow_copy_ends_beside_the_writer", catches_up("c"), 120)
-
-
-def all_wait_for_long():
+    check("K9_a_slow_copy_ends_or_its_member_warns", lambda: (
+        "can't catch up: the writes are faster" in three.log("c") or catches_up("c")()), 120)
     control("a", "write", False)
+    check("K9_it_catches_up_when_the_writes_end", lambda: (
+        catches_up("c")() and "outrun" not in three.conditions("c")), 120)
+
+
+def the_leader_waits():
     for name in NAMES:
         must(catches_up(name))
     store = max(groups_at("a"))
     move_leader(store, "a")
+    move_leader(1, "a")
     job = three.hosts["b"].start(
         ["env", "TENURE_ENDPOINTS=127.0.0.1:2379", TENURE, "lock", "--durable", "--ttl", "10s",
          "job", "--", "sh", "-c", f"touch {CONTROLS}/locked; exec sleep 300"], log="job.log")
     must(three.hosts["b"].path(f"{CONTROLS}/locked").exists)
-    control(NAMES, "block", True)
-    control("a", "write", True)
+    control("a", "block", True)
+    control("b", "write", True)
     must(lambda: waits("a"))
-    before = groups_at("a")[1]["leader"]["name"]
-    move_leader(store, "c")
+    check("K9_a_majority_goes_on_without_its_waiting_leader", passes("b", 2 * SLOTS_PER_DISK))
+    check("K9_the_leader_names_the_cause", lambda: (
+        "has given way because its log waits for a checkpoint" in three.log("a")))
+    control("a", "probe", True)
+    check("K9_a_caller_learns_of_the_wait_and_of_no_lost_majority", lambda: (
+        "cause TN_ERROR_TIMEOUT: the time limit passed while this member waited for a checkpoint"
+        in three.log("a") and "cannot be reached" not in three.log("a")))
+    control("bc", "block", True)
+    must(lambda: waits("b") or waits("c"))
     check("K9_a_long_wait_is_a_warning", lambda: (
         "checkpoint_wait_long" in three.conditions("a") and "waited for over 30 s" in three.log("a")
         and three.metric("a", "tenure_health") == 1), 2 * cluster.PATIENCE)
     suite.check("K9_a_durable_lock_outlasts_the_wait_and_a_change_of_the_leader",
                 job.poll() is None, three.hosts["b"].path("job.log").read_text())
-    check("K9_a_waiting_leader_keeps_its_lead_and_all_stay_ready", lambda: (
-        leader_of(1) == before and "gives way" not in three.logs() and all(map(is_ready, NAMES))))
+    check("K9_another_member_leads_and_all_stay_ready", lambda: (
+        {leader_of(1), leader_of(store)} <= {"b", "c"} and all(map(is_ready, NAMES))))
     job.terminate()
     control(NAMES, "block", False)
-    check("K9_writes_go_on_after_the_checkpoint", passes("a", 2 * SLOTS_PER_DISK))
+    check("K9_writes_go_on_after_the_checkpoint", passes("b", 2 * SLOTS_PER_DISK))
 
 
 def one_group():
     start_programs(1)
     move_leader(1, "a")
     one_follower_waits()
-    all_wait_for_long()
+    the_leader_waits()
     suite.check("K9_no_write_has_failed_and_no_disk_was_full", had_no_trouble(), report())
-    control("a", "write", False)
+    control("b", "write", False)
     three.wipe()
 
 

@@ -176,13 +176,20 @@ def test_backups():
         (disk / "other").write_bytes(bytes(16 << 20))
         suite.check("also_between_two_backups", wait_for(lambda: backups() == [old[4], new]),
                     backups())
+        (disk / "still_more").write_bytes(bytes(8 << 20))
+        cluster.stop_all()
+        server.start(0, "--backup-to", str(disk), "--backup-every", "1s")
+        suite.check("the_newest_backup_of_another_cluster_makes_no_space",
+                    wait_for(lambda: "needs that space" in server.log(0) or not old[4].exists())
+                    and backups() == [old[4], new], backups())
         cluster.stop_all()  # a running member may see that its backup is gone, and write it again
+        (disk / "still_more").unlink()
         new.unlink()
         (disk / "more").write_bytes(bytes(6 << 20))
         server.start(0, "--backup-to", str(disk))
         suite.check("a_backup_that_is_left_out_is_a_warning",
                     wait_for(lambda: "scheduled backup has failed" in tenure(server, "status")[1]
-                             and "needs that space" in server.log(0)), server.log(0))
+                             and server.log(0).count("needs that space") == 2), server.log(0))
         suite.check("the_newest_backup_stays", backups() == old[4:], backups())
 
 

@@ -24,9 +24,9 @@ def tenure(index, *words):
 def a_lock_outlasts_a_pause():
     # A member measures a pause from the timer that it missed. This lock ensures that a timer is
     # always due soon.
-    tenure(0, "lock", "--detach", "timer", "--table", "leader", "--ttl", "1h")
+    cluster.acquire(members.endpoint(0), "timer", table="leader")
     asked_at = cluster.now()
-    lock = last_object(tenure(0, "lock", "--detach", "kept", "--ttl", "1h", "--json")[1])
+    lock = cluster.acquire(members.endpoint(0), "kept")
     cluster.freeze(members.members[0])
     until = cluster.now() + PAUSE_SECONDS
     wait_for(lambda: cluster.now() > until)

@@ -22,7 +22,7 @@ if os.environ.get("LD_LIBRARY_PATH") != LIBRARIES:  # it is read when a process 
     os.execve(sys.executable, [sys.executable, __file__],
               {**os.environ, "LD_LIBRARY_PATH": LIBRARIES})
 
-import tenure_node  # noqa: E402
+import tenure.node  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="log-reads-"))
 GROUPS = 8
@@ -42,7 +42,7 @@ class Machine:
 
 class Member:
     def __init__(self, name):
-        self.node = tenure_node.Node(name=name, peers=PEERS, data_dir=SCRATCH / name,
+        self.node = tenure.node.Node(name=name, peers=PEERS, data_dir=SCRATCH / name,
                                      table="leader=2s", admission_wait=None)
         self.machines = [Machine() for _ in range(GROUPS)]
         self.groups = [self.node.group(machine, number)

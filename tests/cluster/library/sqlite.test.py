@@ -4,6 +4,7 @@
 # timeout: 180
 import contextlib
 import itertools
+import os
 import pathlib
 import re
 import shutil
@@ -107,6 +108,8 @@ def statements(shells):
         lambda: a.ask("CREATE TABLE IF NOT EXISTS t (n, text)") == ["done"]) and
         b.ask("INSERT INTO t VALUES (0, '1 ä') RETURNING n") == ["0", "done"])
     suite.check("a_read_has_it_at_once", c.ask("SELECT * FROM t") == ["0|1 ä", "done"])
+    modes = {file.name: file.stat().st_mode & 0o777 for file in a.directory.glob("sqlite.db*")}
+    suite.check("other_users_cannot_read_the_database", set(modes.values()) == {0o600}, modes)
     row = a.ask("CREATE TABLE r AS SELECT random(), randomblob(9), julianday(); SELECT * FROM r")
     suite.check("time_and_random_numbers_are_equal_at_all_members", row[0].count("|") == 2 and
                 row == b.ask("SELECT * FROM r") == c.ask("SELECT * FROM r"), row)
@@ -301,6 +304,7 @@ def damaged_member():
 
 
 def main():
+    os.umask(0o022)
     status, said, complaint = cluster.run([EXAMPLES / "sqlite_test", "20"], seconds=120)
     suite.check("the_simulator_finds_no_fault", status == 0 and "No fault in 20" in said,
                 said + complaint)

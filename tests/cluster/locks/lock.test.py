@@ -39,9 +39,9 @@ def expect(name, arguments, status, *, out="", err="", env=None):
 
 def waiting(one):
     at = ["--endpoints", one.endpoint(0)]
-    out = expect("detach_prints_the_id_alone", ["--detach", "a", "--ttl", "60s", *at], 0)
-    lock_id = out.strip()
-    suite.check("an_id_is_hexadecimal", set(lock_id) <= set("0123456789abcdef") and lock_id)
+    out = expect("detach_prints_the_id_alone", ["--detach", "detached", *at], 0).strip()
+    suite.check("an_id_is_hexadecimal", set(out) <= set("0123456789abcdef") and out)
+    lock_id = cluster.acquire(one.endpoint(0), "a")["holding"]
     out = expect("a_locked_name_is_status_3", ["a", "--wait", "0", "--json", *at], 3,
                  err='"a" is locked by another client. To wait for it, leave out --wait 0')
     suite.check("and_the_object_says_held", last_object(out).get("error") == "held", out)
@@ -55,7 +55,7 @@ def waiting(one):
                 status == 1 and last_object(out).get("error") == "no_holding" and
                 "has already ended" in err and "acquire" not in out + err, f"{status} {out} {err}")
     for name, flag in (("lost", ""), ("lost_json", "--json")):
-        script = f"exec {TENURE} lock --detach --ttl 1h {flag} {name} {' '.join(at)} >/dev/full"
+        script = f"exec {TENURE} lock --detach {flag} {name} {' '.join(at)} >/dev/full"
         status, _, complained = run(["sh", "-c", script])
         suite.check(f"an_id_that_is_{name}_is_an_error", status == 1 and "unlocked" in complained,
                     f"{status}: {complained}")
@@ -69,8 +69,6 @@ def waiting(one):
     out, _ = keeper.communicate(timeout=cluster.PATIENCE)
     suite.check("an_interrupt_unlocks_it", keeper.returncode == 0 and "unlocked" in out, out)
     expect("and_it_is_free_again", ["kept", "--wait", "0", "--detach", "--ttl", "10ms", *at], 0)
-    status, out, err = run([TENURE, "hold", "h", *at, "--", "sh", "-c", "echo ran"])
-    suite.check("hold_runs_the_command", status == 0 and out == "ran\n", f"{status} {out} {err}")
 
 
 def results(one):
@@ -109,7 +107,7 @@ def results(one):
 
 def other_tables(one):
     at = ["--endpoints", one.endpoint(0)]
-    run([TENURE, "lock", "--detach", "--ttl", "60s", "--table", "other", "rep", *at])
+    cluster.acquire(one.endpoint(0), "rep", table="other")
     for name, words, table in (
             ("a_forced_unlock", ["unlock", "--force", "rep"], "names"),
             ("a_hand_over", ["hand-over", "--to", one.names[0], "rep"], "names"),

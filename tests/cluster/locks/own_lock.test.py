@@ -28,8 +28,7 @@ def tool(*words):
 
 
 def long_ttls():
-    err = tool("lock", "--detach", "--ttl", "1h", "freeze")[1]
-    suite.check("a_long_ttl_names_durable", err.count("--durable") == 1 and "of 10s" in err, err)
+    cluster.acquire(MEMBERS.endpoint(0), "freeze")
     for options, count in (("--ttl 10s", 0), ("--ttl 11s", 1), ("--ttl 9s --table leader", 1),
                            ("--ttl 1h --durable", 0)):
         err = tool("lock", *options.split(), "job", "--", "true")[1]
@@ -60,8 +59,6 @@ def python_warnings():
     client, log = tenure.Client(MEMBERS.endpoint(0)), logging.handlers.BufferingHandler(100)
     logging.getLogger("tenure").addHandler(log)
     for name, lock, words, count in (
-            ("lead_beside_a_plain_lock", client.lead("freeze"), "plain lock", 1),
-            ("lead_alone", client.lead("free"), "plain lock", 0),
             ("ttl_of_one_lease_time", client.lock("a", ttl=10), "durable_lock()", 0),
             ("longer_ttl", client.lock("a", ttl=11), "durable_lock()", 1),
             ("longer_ttl_again", client.lock("b", ttl=11), "durable_lock()", 0)):

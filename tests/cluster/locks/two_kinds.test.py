@@ -6,6 +6,7 @@ src/common/locks/other_kind.h has the rules."""
 import asyncio
 import contextlib
 import http.client
+import http.server
 import itertools
 import json
 import logging
@@ -454,21 +455,37 @@ def an_unanswered_check_blocks_no_other_client(members, client):
     rival.release()
 
 
-def a_durable_lock_needs_no_end_of_the_restart_wait():
-    (SCRATCH / "fresh").mkdir()
-    fresh = cluster.Cluster(1, lease="600s", flags=FLAGS, scratch=SCRATCH / "fresh").start_all()
-    assert wait_for(lambda: run([TENURE, "put", "a", "b", "--endpoints", fresh.endpoints])[0] == 0)
-    for client, hides in itertools.product((Tool, Python), (None, QUERY)):
-        front = Balancer(fresh.client_ports, hides=hides)
-        expect(f"in the restart wait, without {hides}",
-               client(front.endpoint, next(names), "writer"), "held", UNANSWERED)
-    name = next(names)
-    with holding(Tool(fresh.endpoints, name, "reader")):
-        waiter = cluster.start(Tool(fresh.endpoints, name, "plain").words,
-                               stderr=subprocess.DEVNULL)
-        suite.check("a_plain_waiter_gets_a_place_during_the_restart_wait",
-                    wait_for(lambda: len(keys_of(fresh, name)) == 2))
-        waiter.terminate()
+def starting_member(lease):
+    member = cluster.Cluster(1, lease=lease, flags=FLAGS, scratch=tempfile.mkdtemp(dir=SCRATCH))
+    member.start_all()
+    assert wait_for(lambda: run([TENURE, "put", "a", "b", "--endpoints", member.endpoints])[0] == 0)
+    return member
+
+
+def a_durable_lock_waits_for_the_end_of_the_restart_wait():
+    fresh = starting_member("600s")
+    front = Balancer(fresh.client_ports, hides=QUERY)
+    for client in (Tool, Python):
+        waiter = client(fresh.endpoints, next(names), "writer", 3)
+        expect("in the restart wait", waiter, "timeout")
+        suite.check("and says so once", waiter.said.count("waits for the end") == 1, waiter.said)
+        expect("a query that is not offered does not mean free",
+               client(front.endpoint, next(names), "writer", 2), "timeout",
+               UNANSWERED if client is Tool else None)  # the words of the tool's error
+
+
+def a_durable_try_outlasts_the_restart_wait():
+    fresh = starting_member(f"{LEASE}s")
+
+    def take(client):
+        outcome = client.take()
+        left = page(fresh.client_ports[0], "/v1/status")["restart_wait_ms"]
+        client.release()
+        suite.check(f"{type(client).__name__}: a try outlasts the restart wait",
+                    outcome == "held" and left == 0, (outcome, left, client.said))
+
+    for call in [Call(take, one(fresh.endpoints, "a", "reader", 0)) for one in (Tool, Python)]:
+        assert call.failure() is None, call.failure()
 
 
 def an_unanswered_check_goes_to_the_next_endpoint(members, client):
@@ -513,18 +530,78 @@ def a_moved_lock_makes_no_check(members):
 
 
 def permissions():
-    _, port = logins.start_member(SCRATCH / "users")
+    """ann may do all. plain may write only the key k, and durable only the keys below k/."""
+    member, port = logins.start_member(SCRATCH / "users")
     at, root = f"127.0.0.1:{port}", Caller(port)
     logins.add_users(root)
+    logins.add_user(root, "plain", permType="WRITE", key=b64("k"))
+    logins.add_user(root, "durable", permType="READWRITE", key=b64("k/"), range_end=b64("k0"))
     root.must("auth/enable")
-    ann, bob = (f"{user}:{logins.PASSWORD}" for user in ("ann", "bob"))
+    member.wait_ready()
+    ann, plain, durable = (f"{user}:{logins.PASSWORD}" for user in ("ann", "plain", "durable"))
+    for client in (Tool, Python):
+        expect("a free name needs no right to read", client(at, "k", "plain", 5, user=plain),
+               "held")
+        for kind in ("writer", "reader"):
+            with holding(Tool(at, "k", kind, user=ann)):
+                expect(f"nor does finding a {kind}", client(at, "k", "plain", 0, user=plain),
+                       "taken", CONFLICT)
+            with holding(Tool(at, "k", "plain", user=ann)):
+                expect(f"a {kind} finds a plain holder", client(at, "k", kind, 0, user=durable),
+                       "taken", CONFLICT)
+    check = {"name": "k", "label": "check of a durable lock", "ttl_ms": 200, "wait_ms": 10000}
+    seen = [root.log_in(user).http("POST", "/v1/acquire", check | more)[0] for user, more in (
+        ("durable", {}), ("durable", {"ttl_ms": 9000}), ("durable", {"label": "job"}), ("bob", {}))]
+    suite.check("a durable user gets only the plain lock of a check", seen == [200, 403, 403, 403],
+                seen)
     with holding(Tool(at, "k", "writer", user=ann)):
-        for client in (Tool, Python):
-            expect("a user who may read the keys", client(at, "k", "plain", 0, user=ann), "taken",
-                   CONFLICT)
-            expect("a user who may not", client(at, "k", "plain", 0, user=bob), "held")
-            expect("no user", client(at, "k", "plain", 0), "held")
-        expect("a user without a password", Tool(at, "k", "plain", 0, user="ann"), "held")
+        for status, (kind, name) in itertools.product((401, 403),
+                                                      (("plain", "k"), ("writer", "k2"))):
+            a_denied_check_fails(port, status, kind, name, ann)
+
+
+def a_denied_check_fails(port, status, kind, name, user):
+    """A proxy denies each check, as a member of 0.9.0 does without the right to read."""
+    class Proxy(http.server.BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+
+        def serve(self):
+            body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            if re.match("/v1/(durable|plain)", self.path) or b"check of a" in body:
+                code, text = status, b"no"
+            else:
+                with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port)) as member:
+                    member.request(self.command, self.path, body, dict(self.headers))
+                    answer = member.getresponse()
+                    code, text = answer.status, answer.read()
+            self.send_response(code)
+            self.send_header("Content-Length", str(len(text)))
+            self.end_headers()
+            self.wfile.write(text)
+
+        do_GET = do_POST = serve
+
+        def handle(self):
+            with contextlib.suppress(ConnectionError):  # a client may leave at any time
+                super().handle()
+
+        def log_message(self, *_):
+            pass
+
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Proxy) as proxy:
+        threading.Thread(target=proxy.serve_forever, args=(0.05,), daemon=True).start()
+        at = f"127.0.0.1:{proxy.server_port}"
+        flags = ["--durable"] if kind == "writer" else ["--detach"]
+        code, _, err = run([TENURE, "lock", name, "--endpoints", at, "--user", user, "--wait", "0",
+                            "--timeout", "2s", *flags, *["--", "true"] * (kind == "writer")])
+        suite.check(f"Tool: status {status} fails a {kind} lock",
+                    code != 0 and "may have a holder" in err, f"{code}: {err}")
+        client = Python(at, name, kind, 0, user=user, timeout=2)
+        seen = client.take()
+        client.release()
+        suite.check(f"Python: status {status} fails a {kind} lock",
+                    seen == ("forbidden" if status == 403 else "timeout"), seen)
+        proxy.shutdown()
 
 
 def operators_are_told_of_the_other_kind(members):
@@ -561,7 +638,9 @@ def at_etcd():
 def main():
     logging.getLogger("tenure").addHandler(Warnings())
     members = cluster.Cluster(3, lease=f"{LEASE}s", flags=FLAGS, scratch=SCRATCH).start_all()
-    a_durable_lock_needs_no_end_of_the_restart_wait()
+    tries = Call(a_durable_try_outlasts_the_restart_wait)
+    a_durable_lock_waits_for_the_end_of_the_restart_wait()
+    assert tries.failure() is None, tries.failure()
     members.wait_ready()
     no_store_is_founded(members)
     suite.check("the_default_tables_get_no_warning", "the last --table" not in members.log(0))

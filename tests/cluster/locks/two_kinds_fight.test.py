@@ -103,7 +103,7 @@ def overlaps(works):
 
 def is_allowed(one, other):
     if (one.kind == "plain") != (other.kind == "plain"):
-        return one.is_unchecked or other.is_unchecked
+        return (one if one.kind == "plain" else other).is_unchecked
     return one.kind == other.kind == "reader"
 
 

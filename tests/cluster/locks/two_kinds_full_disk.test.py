@@ -110,8 +110,9 @@ def main():
     expect("another table takes no part", "k&table=leader", False)
 
     logins.add_users(Store)
+    logins.add_user(Store, "locker", permType="WRITE", key=b64("k"))
     Store.must("auth/enable")
-    for user, wanted in (("ann", True), ("bob", 403)):
+    for user, wanted in (("ann", True), ("locker", True), ("bob", 403)):
         token = Store.must("auth/authenticate", name=user, password=logins.PASSWORD)["token"]
         expect(f"the read has the rights of {user}", "k", wanted, token)
     expect("it needs a login", "k", 401)

@@ -69,12 +69,21 @@ def leftovers_are_named():
            and set(named) < set(out.split()) and not any(map(is_alive, named)), (status, out, err))
 
 
+def work_is_cut_short(name, flags, status, error, **variables):
+    got = ended(lock(name, "sleep 100 &", "--json", *flags, env=cluster.environment(**variables)))
+    result = cluster.last_object(got[1])
+    yield (f"a_{name}_linger_that_runs_out_has_status_{status}",
+           got[0] == result["status"] == status and result.get("error") == error
+           and "ended process" in got[2] and ("--linger" in got[2]) == (status != 0), got)
+
+
 def sigterm_ends_the_wait():
     tool = lock("stopped", DEAF, *FOR_EVER)
     leftover = leftover_of(tool)
     tool.terminate()
     got = ended(tool)
     yield "sigterm_limits_an_endless_linger", leftover in got[2] and not is_alive(leftover), got
+    yield "and_that_is_no_success", got[0] == 1 and "A signal has shortened" in got[2], got
 
 
 def lost_lock(state, fault):
@@ -153,6 +162,9 @@ def other_failures():
 def main():
     MEMBERS.start_all().wait_ready()
     trials = [leftovers_finish(), leftovers_are_named(), sigterm_ends_the_wait(),
+              work_is_cut_short("default", [], 1, "cut_short"),
+              work_is_cut_short("given", ["--linger", "5s"], 0, None),
+              work_is_cut_short("variable", [], 0, None, TENURE_LINGER="0"),
               full_standard_error(), reload_signal(), other_failures(),
               conflicts("plain"), conflicts("durable", "--durable"),
               *(lost_lock(state, fault) for state in ("running", "lingering")

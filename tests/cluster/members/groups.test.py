@@ -23,7 +23,7 @@ if os.environ.get("LD_LIBRARY_PATH") != LIBRARIES:  # it is read when a process 
               {**os.environ, "LD_LIBRARY_PATH": LIBRARIES})
 
 from python_uses import failure_of  # noqa: E402
-import tenure_node  # noqa: E402
+import tenure.node  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="groups-"))
 NAMES = "abcd"
@@ -44,7 +44,7 @@ class Counter:
 
 
 def start(name):
-    nodes[name] = tenure_node.Node(name=name, peers=PEERS, data_dir=SCRATCH / name, lease="1s",
+    nodes[name] = tenure.node.Node(name=name, peers=PEERS, data_dir=SCRATCH / name, lease="1s",
                                    listen_client=CLIENTS[name], log_level="error",
                                    admission_wait=PATIENCE)
     groups[name] = nodes[name].group(Counter(), 1, members=["a", "b", "c"],

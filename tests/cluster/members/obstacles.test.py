@@ -89,8 +89,9 @@ def the_page_shows(pattern):
     window = Console(program, SCRATCH / "browser")
     try:
         window.open(f"http://{members.endpoint(0)}/")
+        # No program opens the groups. That is worse than the wait, so the summary names it.
         suite.check("the_page_shows_it", window.shows("#members", pattern) and
-                    window.shows("#verdict", f"Working, but .*{pattern}"), window.text("body"))
+                    window.shows("#verdict", "2 groups are in trouble"), window.text("body"))
     finally:
         window.close()
 

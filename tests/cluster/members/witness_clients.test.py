@@ -41,16 +41,15 @@ BENCH = "--count 4 --clients 4"
 SERVED = [("status", "n1 of cluster .*a witness"), ("status --groups", "group +65534"),
           ("members", "n1 +1 +witness"), ("members check", "3 of 3"), ("groups", "65534"),
           ("top --duration 300ms", "n1 is up"), ("leader", "65534: n[23] leads, version [1-9]"),
-          ("leases", ""), ("locks --watch --duration 300ms", "")]
+          ("locks --watch --duration 300ms", "")]
 # A witness answers these with a warning. `job` is a durable lock.
 WARNED = [("who job", "job is locked"), ("locks", "job")]
 REFUSED = [
     ("put /k v", ""), ("get /k", "^v$"), ("watch /k --rev 1 --duration 300ms", ""),
     ("txn", ""), ("du", "/k"), ("top --once", "/k"), ("del /other", "0"),
     ("lock free -- echo ran", "ran"), ("lock --durable free -- echo ran", "ran"),
-    ("hold free -- echo ran", "ran"), ("register /service up -- echo ran", "ran"),
-    ("lock --detach --ttl 1m own", "."), ("unlock {id}", "unlocked"),
-    ("acquire --ttl 1m former", "."), ("release {id}", ""),
+    ("register /service up -- echo ran", "ran"),
+    ("lock --detach own", "."), ("unlock {held}", "unlocked"),
     ("lock --detach --durable --ttl 1m job", "."), ("who --durable job", "job is locked"),
     ("unlock {id}", "unlocked"),
     ("unlock --force nothing", SAME), ("hand-over --to n2 nothing", SAME),
@@ -139,6 +138,8 @@ def try_commands(title, rows, is_served):
     alone_faults, first_faults, last_id = [], [], ""
     for row, pattern in rows:
         command = row.replace("{id}", last_id)
+        if "{held}" in row:
+            command = row.format(held=cluster.acquire(three.endpoint(A), "held")["holding"])
         alone = tool(command, three.endpoint(WITNESS))
         refused = 124 if row.startswith("register") else 1  # it keeps trying, as the C client does
         if (alone[0], REFUSAL in alone[2]) != ((0, False) if is_served else (refused, True)):
@@ -150,7 +151,7 @@ def try_commands(title, rows, is_served):
             is_right = first[0] == 0 and re.search(pattern, first[1], re.MULTILINE)
         if not is_right or REFUSAL in first[1] + first[2]:
             first_faults.append(f"{command}: {first}")
-        if row.startswith(("lock --detach", "acquire", "lease grant")):
+        if row.startswith(("lock --detach", "lease grant")):
             last_id = "".join(re.findall(r"\b[0-9a-f]{10,32}\b", first[1])[:1])
     suite.check(f"{title}_at_the_witness", not alone_faults, "\n".join(alone_faults))
     suite.check(f"{title}_with_the_witness_first", not first_faults, "\n".join(first_faults))

@@ -102,15 +102,14 @@ def normal_operation():
 
 
 def single_servers():
-    """A lost directory looks like a first start, so it gets a warning unless the operator has asked
-    for a first start."""
+    """A first start is no reason for a warning."""
     listed, by_etcd = (f"127.0.0.1:{port}" for port in free_ports(2))
-    for name, flags, warns in (
-            ("no_option", [], True),
-            ("a_list_of_one", ["--peers", f"n1={listed}"], True),
-            ("options_of_etcd", ["--listen-peer-urls", f"http://{by_etcd}"], True),
-            ("bootstrap", ["--bootstrap"], False),
-            ("tenure_init", [], False)):
+    for name, flags in (
+            ("no_option", []),
+            ("a_list_of_one", ["--peers", f"n1={listed}"]),
+            ("options_of_etcd", ["--listen-peer-urls", f"http://{by_etcd}"]),
+            ("bootstrap", ["--bootstrap"]),
+            ("tenure_init", [])):
         (SCRATCH / name).mkdir()
         single = Cluster(1, lease="300ms", flags=flags, scratch=SCRATCH / name)
         if name == "tenure_init":
@@ -119,9 +118,8 @@ def single_servers():
             single.start_all().wait_ready()
             single.members[0].terminate()
             single.members[0].wait(PATIENCE)
-        seen = ["fencing tokens begin anew" in line for line in complaints(single.log(0))]
-        suite.check(f"a_new_single_server_with_{name}_warns_{'once' if warns else 'never'}",
-                    seen == [True] * warns, single.log(0))
+        suite.check(f"a_new_single_server_with_{name}_does_not_warn",
+                    not complaints(single.log(0)), single.log(0))
 
 
 def priorities():

@@ -22,7 +22,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 import browser  # noqa: E402
 import cluster  # noqa: E402
 import tap  # noqa: E402
-from console import Console, Member, encoded  # noqa: E402
+from console import Console, Member, encoded, start_nginx  # noqa: E402
 from lock_calls import Session  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="page-"))
@@ -205,8 +205,8 @@ def other_views():
         r"(?s)nightly\s+<b>me</b>.*n1.*w{64}\s+elsewhere.*n2", window.text("#locks"))))
     queue = [Session(port, name="queue", label=label, wait_ms=600000, ttl_ms=600000)
              for port, label in zip(members.client_ports, ("one", "two", "three"))]
-    check("and_their_waiters",
-          window.shows("#locks", r"queue\s+\w+\s+for .*\s+n\d\s+2\s+\w+ and others"))
+    check("and_their_waiters", window.shows(
+        "#locks", r"queue\s+\w+\s+at .*, for .*\sn\d(\s+\w+\s+at \S+ through n\d){2}"))
     for session in queue:
         session.close()
     for lease, name in ((0xa1, "holder"), (0xa0, "waiter")):
@@ -265,6 +265,9 @@ def questions():
         " && $('figures').querySelectorAll('line.change').length > 0")))
     check("has_a_map", window.follow("Map of the store") and window.shows("#sizes", r"/many/\s+3")
           and window.value("/many/.test($('map').textContent)"))
+    check("has_a_row_for_what_a_folder_leaves_out",
+          window.shows("#sizes", r"/app/\s.*\sodd/w+…[^\n]*\n[^/]*other entries\s+\d+ B"))
+    window.pictures("sizes", "#sizes table")
     first.call("quota/set", prefix=encoded("/many/"), limit=2**30)
     check("shows_quotas_and_leases", window.shows(
         "#sizes", r"Quota below.*/many/.*1(\.0)? GiB\s+0 %.*Leases of.*no user\s+\d"))
@@ -312,28 +315,22 @@ def verdicts():
     cluster.wait_for(write_takes_a_second)
     window.go("#overview")
     check("does_not_call_slow_requests_well", window.shows("#verdict", r"a request took [\d.]+ s"))
+    window.open(f"{Member(members, 1).url}/#events")
+    check("nor_in_another_tab_at_another_member", cluster.wait_for(
+        lambda: window.value("slowestRecent() >= SLOW_MS")))
+    window.open(first.url)
 
 
 def behind_nginx():
-    """With nginx's defaults: below a path, with another Host, and with buffering."""
     if not shutil.which("nginx"):
         suite.skip("the_console_works_behind_nginx", "no nginx: tools/unpack.sh nginx")
         return
-    port = cluster.free_ports(1)[0]
-    folders = "".join(f"{name}_temp_path {SCRATCH};"
-                      for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
-    (SCRATCH / "nginx.conf").write_text(f"""
-        daemon off; master_process off; pid {SCRATCH}/nginx.pid; events {{}}
-        http {{ access_log off; {folders} server {{ listen 127.0.0.1:{port};
-            location /ops/tenure/ {{ proxy_pass {first.url}/; }}
-            location /bare/ {{ proxy_pass {first.url}/; proxy_set_header X-Requested-With ""; }}
-        }} }}""")
-    cluster.start(["nginx", "-e", SCRATCH / "nginx.log", "-c", SCRATCH / "nginx.conf"])
-    cluster.wait_for((SCRATCH / "nginx.pid").exists)
-    window.open(f"http://127.0.0.1:{port}/ops/tenure/#keys?prefix=/")
+    url = start_nginx(SCRATCH, f"""location /ops/tenure/ {{ proxy_pass {first.url}/; }}
+        location /bare/ {{ proxy_pass {first.url}/; proxy_set_header X-Requested-With ""; }}""")
+    window.open(f"{url}/ops/tenure/#keys?prefix=/")
     check("works_behind_nginx", window.shows("#keys", r"many/\s+800") and cluster.wait_for(
         lambda: first.put("/solo", "1") and "solo" in window.text("#changes")))
-    window.open(f"http://127.0.0.1:{port}/bare/#keys")
+    window.open(f"{url}/bare/#keys")
     check("names_the_line_that_a_proxy_lacks",
           window.shows("body", r"add the line: proxy_set_header X-Requested-With"))
     window.open(first.url)
@@ -359,6 +356,7 @@ def end_of_healthy_members():
     and each reason takes lines. So one script draws the members without any, and measures."""
     return window.value("""(() => {
         tell(["warn", "Working, but a request took 1.2 s in the last 5 minutes."]);
+        say($("about"), `tenured ${cluster.status.version}, up 23 h 59 min`);
         $("members").querySelector("table").replaceWith(table(MEMBER_COLUMNS, cluster.members.map(
             one => memberRow({...one, connected: true, troubles: [], may_stop: true, lag: 0}))));
         return $("members").getBoundingClientRect().bottom + scrollY;
@@ -383,8 +381,8 @@ def layouts(addresses):
             picture(f"{width}-{number}")
         suite.check(f"each_view_fits_{width}_pixels_in_{scheme}", not faults, faults)
     window.go("#overview")
-    check("begins_with_verdict_and_members_on_a_phone",
-          window.shows("#members", "n3") and end_of_healthy_members() < 500)
+    end = window.shows("#members", "n3") and end_of_healthy_members()
+    suite.check("the_console_begins_with_verdict_and_members_on_a_phone", end and end < 500, end)
     check("shows_may_stop_on_a_phone", window.shows("#members", r"May\s+stop.*n1.*\s(yes|no)\s"))
     window.pretend(1280, "light")
 

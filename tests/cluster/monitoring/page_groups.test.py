@@ -156,9 +156,12 @@ def at_other_roles(follower, witness):
 
 
 def without_a_quorum(a, b, c):
-    b.kill()
     c.kill()
     window.open(f"{a.url}/#groups")
+    check("counts_the_groups_without_a_quorum_in_red", window.shows(
+        "#verdict.bad", rf"^263 groups .* No quorum: 2 groups \({PLACED} and {LOST}\)"))
+    window.pictures("two-groups")
+    b.kill()
     check("shows_the_loss_of_the_quorum", window.shows("#groups", "263 in trouble")
           and window.shows("#groups tbody", r"^0\s[^\n]*no quorum"))
     picture("no-quorum")

@@ -2,6 +2,7 @@
 """The status page of a member with --require-login: by password, and by certificate."""
 # packages: browser
 import contextlib
+import json
 import pathlib
 import select
 import socket
@@ -79,6 +80,33 @@ def visit(window, port, root):
           window.value("$('login').hidden"))
 
 
+def revocation(window):
+    key = logins.ClusterKey(SCRATCH)
+    member, port = logins.start_member(SCRATCH / "derived", *key.flags())
+
+    def tool(*words):
+        return cluster.run([cluster.TENURE, *words, "--endpoints", f"https://127.0.0.1:{port}",
+                            "--cluster-key-file", str(key.file)])
+
+    def open_as(name):
+        issued = tool("cert", name, "--read", "k", "--json", "--out", str(SCRATCH / name))
+        window.open(start_tunnel(port, SCRATCH / name / "client") + "#key?key=k")
+        assert window.shows("pre", "a value"), window.text("body")
+        return json.loads(issued[1])["id"]
+
+    def check(name, verdict):
+        suite.check(f"the_page_{name}", window.shows("#verdict.bad", verdict)
+                    and "a value" not in window.value("$('main').textContent"), window.text("body"))
+        window.pictures(name)
+
+    assert cluster.wait_for(lambda: tool("put", "k", "a value")[0] == 0)
+    assert tool("cert", "--revoke", open_as("eve"))[0] == 0
+    check("names_a_revoked_certificate", r'^The certificate \w+ of "eve" is revoked')
+    open_as("joe")
+    member.members[0].kill()  # to a browser, a refusal by TLS is the same
+    check("keeps_no_value_if_tls_may_have_refused", "refuses the browser's certificate")
+
+
 def main():
     program = browser.find()
     if program is None or not cluster.certify(SCRATCH):
@@ -95,6 +123,7 @@ def main():
     window = Console(program, SCRATCH / "browser")
     try:
         visit(window, port, root)
+        revocation(window)
     finally:
         window.close()
 

@@ -73,7 +73,10 @@ def sizes():
     text = tool("du", "a:", "--delimiter", ":")[1]
     suite.check("another_delimiter_makes_folders", re.search(r" 2 +10 B +0 B +a:b:\n", text), text)
     text = tool("du", "/app/pods/")[1]
-    suite.check("small_keys_have_examples", len(re.findall(r"/app/pods/\d+", text)) == 10, text)
+    suite.check("small_keys_fill_the_limit", len(re.findall(r"/app/pods/\d+", text)) == 50, text)
+    text = tool("du", "--limit", "3")[1]
+    suite.check("a_folder_has_a_row_for_what_is_left_out", re.search(
+        r"B    /app/\n.*B      /app/builds/\n(.*\n)*.*B      \(other entries\)\n", text), text)
     suite.check("a_mistyped_prefix_is_named", "No key begins with app" in tool("du", "app")[1])
     for words, error in ((["--delimiter", "::"], "single byte"), (["--limit", "201"], "200")):
         status, _, text = tool("du", *words)

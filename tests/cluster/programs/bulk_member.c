@@ -7,6 +7,7 @@
  *
  *   write   while it exists, the member proposes values to all groups in turn
  *   block   while it exists, save() does not return
+ *   probe   the member removes it, proposes one value with a short timeout, and prints the result
  *
  * The program prints a line for each proposal that fails. It also serves a key-value store. */
 #define _GNU_SOURCE
@@ -82,6 +83,22 @@ static void on_answer(void *data, const struct tn_proposal_result *result)
     sem_post(&free_places);
 }
 
+static void on_probe(void *data, const struct tn_proposal_result *result)
+{
+    (void)data;
+    fprintf(stderr, "probe: %s, cause %s: %s\n", tn_strerror(result->error),
+            tn_err_name(result->cause), result->why);
+}
+
+static void probe_if_requested(struct tn_group *group)
+{
+    const struct tn_propose_options proposal = {.machine = 1, .timeout_ns = TN_SECOND / 5};
+    if (unlink("probe") == 0) {
+        int error = tn_group_propose(group, zeros, 1, &proposal, on_probe, NULL, NULL);
+        expect(error == TN_OK, tn_strerror(error));
+    }
+}
+
 static struct tn_group *open_group(struct tn_node *node, uint32_t id)
 {
     char why[512];
@@ -117,6 +134,7 @@ int main(int argc, char **argv)
     const struct tn_propose_options proposal = {.machine = 1, .timeout_ns = 300 * TN_SECOND};
     for (long i = 0;; i++) {
         while (access("write", F_OK) != 0 || sem_wait(&free_places) != 0) {
+            probe_if_requested(groups[0]);
             sleep_briefly();
         }
         int error = tn_group_propose(groups[i % count], zeros, VALUE_BYTES, &proposal, on_answer,

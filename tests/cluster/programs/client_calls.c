@@ -48,7 +48,7 @@ static void bad_options(void)
         {"colour=red", "colour"},       {"endpoints=", "endpoints"},
         {"endpoints=a:b", "endpoints"}, {"timeout", "NAME=VALUE"},
         {"timeout=0", "timeout"},       {"--timeout=soon", "timeout"},
-        {"cert=a.pem", "together"},     {"user=ann", "password"},
+        {"key=a.pem", "option cert"},   {"user=ann", "password"},
         {"user=\xff:a", "UTF-8"},       {"endpoints=htps://a:1", "scheme"},
     };
     static const char *const of_lock[][4] = {
@@ -84,7 +84,7 @@ static void bad_arguments(void)
     FAILS(tn_client_get(client, "", LONG, &pair, WHY), INVALID, "key");
     FAILS(tn_client_get(client, "a", LONG, NULL, WHY), INVALID, "pair");
     FAILS(tn_client_put(client, "a", NULL, 1, TN_IF_ANY, LONG, NULL, WHY), INVALID, "value");
-    FAILS(tn_client_put(client, "a", "", 0, -2, LONG, NULL, WHY), INVALID, "-2");
+    FAILS(tn_client_put(client, "a", "", 0, -3, LONG, NULL, WHY), INVALID, "-3");
     FAILS(tn_client_delete(client, NULL, TN_IF_ANY, LONG, WHY), INVALID, "key");
     FAILS(tn_client_lock(client, "a", NULL, LONG, NULL, WHY), INVALID, "NULL");
     FAILS(try_lock(NULL, NULL, LONG), INVALID, "name");
@@ -113,9 +113,7 @@ static void all_fail(int error, const char *reason, tn_time wait)
     CHECK(is_error(tn_client_list(client, "a", 0, wait, &list, WHY), error, reason));
     CHECK(is_error(tn_client_write(client, &write, 1, NULL, wait, NULL, WHY), error, reason));
     CHECK(is_error(tn_client_holder(client, "a", wait, &holder, WHY), error, reason));
-    if (error != TN_ERROR_DENIED) { /* this server demands no login for a plain lock */
-        CHECK(is_error(try_lock("a", NULL, wait), error, reason));
-    }
+    CHECK(is_error(try_lock("a", NULL, wait), error, error == TN_ERROR_DENIED ? "" : reason));
     CHECK(is_error(try_lock("a", LIST("durable", TTL), wait), error, reason));
 }
 
@@ -144,6 +142,7 @@ static void logins(void)
     CHECK(comes(watch, TN_WATCH_PUT, "login", "1", revision));
     tn_watch_close(watch);
     OK(try_lock("login", LIST("durable", TTL), LONG));
+    OK(try_lock("plain-login", NULL, LONG));
 
     reopen(LIST("user=root:wrong"));
     all_fail(TN_ERROR_DENIED, "password", LONG);

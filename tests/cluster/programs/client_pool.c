@@ -1,13 +1,16 @@
 /* client_pool OPTION...: a program with one client, for client_pool.test.py.
  *
  * It reads commands "WORD NUMBER", and answers each with one line: a number and a reason. It has
- * its own name server, clock and send(), so that the script decides when these return, and what. */
+ * its own name server, clock and send(), so that the script decides when these return, and what.
+ * If OPENSSL_FIRST is set, it initializes OpenSSL with these flags before the library does. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <err.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <pthread.h>
+#include <sched.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,6 +20,8 @@
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
+
+#include <openssl/crypto.h>
 
 #include <tenure/client.h>
 
@@ -29,10 +34,12 @@ static _Thread_local char why[1024];
 static const char *const *options;
 static struct tn_client *client;
 static struct tn_lock *lock;
+static struct tn_registration *registrations[THREADS_MAX];
 static pthread_t threads[THREADS_MAX];
 static int threads_count;
 static atomic_int successes, lookups, warnings, skipped_seconds;
-static atomic_bool is_send_slow, is_in_send, gets_at_exit;
+static atomic_int send_ms; /* the time that the next send() takes */
+static atomic_bool is_in_send, gets_at_exit, exits_in_warning;
 
 /* ---- The system ------------------------------------------------------------------------------ */
 
@@ -65,16 +72,18 @@ int getaddrinfo(const char *name, const char *service, const struct addrinfo *re
 int clock_gettime(clockid_t clock_id, struct timespec *tp)
 {
     int result = (int)syscall(SYS_clock_gettime, clock_id, tp);
-    tp->tv_sec += clock_id == CLOCK_BOOTTIME ? skipped_seconds : 0;
+    tp->tv_sec += clock_id == CLOCK_BOOTTIME && skipped_seconds > 0 ? skipped_seconds : 0;
+    tp->tv_sec -= clock_id == CLOCK_REALTIME ? skipped_seconds : 0; /* a timed wait ends sooner */
     return result;
 }
 
 /* With TLS, OpenSSL is the caller. */
 ssize_t send(int fd, const void *buf, size_t n, int flags)
 {
-    if (atomic_exchange(&is_send_slow, false)) {
+    int milliseconds = atomic_exchange(&send_ms, 0);
+    if (milliseconds != 0) {
         is_in_send = true;
-        usleep(300000);
+        usleep((unsigned)milliseconds * 1000);
         is_in_send = false;
     }
     return sendto(fd, buf, n, flags, NULL, 0);
@@ -82,10 +91,19 @@ ssize_t send(int fd, const void *buf, size_t n, int flags)
 
 /* ---- Commands -------------------------------------------------------------------------------- */
 
+static int leave(int status)
+{
+    gets_at_exit = true;
+    exit(status);
+}
+
 static void on_warning(const char *text, void *data)
 {
     (void)data;
     warnings += strstr(text, "former certificates") != NULL;
+    if (exits_in_warning && strstr(text, "registration") != NULL) {
+        (void)leave(7);
+    }
 }
 
 static tn_time from_ms(int milliseconds)
@@ -161,13 +179,19 @@ static int make_child(int reads)
     return child > 0 && waitpid(child, &status, 0) == child ? status : -1;
 }
 
-static int make_child_during_send(int reads)
+static int begin_slow_send(int milliseconds)
 {
-    is_send_slow = true;
+    send_ms = milliseconds;
     (void)start(1);
     while (!is_in_send && successes == 0) {
         usleep(1000);
     }
+    return 0;
+}
+
+static int make_child_during_send(int reads)
+{
+    (void)begin_slow_send(300);
     return make_child(reads);
 }
 
@@ -187,6 +211,98 @@ static int count_sockets(int keeps_alive)
     return count;
 }
 
+/* Returns the number of sockets in a child of fork(). */
+static int count_sockets_of_child(int unused)
+{
+    (void)unused;
+    int status = -1;
+    pid_t child = fork();
+    if (child == 0) {
+        _exit(count_sockets(1));
+    }
+    return waitpid(child, &status, 0) == child && WIFEXITED(status) ? WEXITSTATUS(status) : -1;
+}
+
+/* A copy for which no handler runs. To keep its id in a new namespace, this process must be 1. */
+static int make_copy(int keeps_id)
+{
+    int status = -1;
+    long child = syscall(SYS_clone, SIGCHLD | (keeps_id != 0 ? CLONE_NEWPID : 0), 0, 0, 0, 0);
+    if (child == 0) {
+        if ((keeps_id != 0 && getpid() != 1) || tn_lock_held(lock, NULL, NULL)) {
+            _exit(1);
+        }
+        tn_client_cancel(client);
+        tn_client_disconnect(client);
+        _exit(get(LONG_MS) != TN_ERROR_CLOSED || release(0) != TN_ERROR_CLOSED);
+    }
+    return child > 0 && waitpid((pid_t)child, &status, 0) == child ? status : -1;
+}
+
+static int disconnect(int unused)
+{
+    (void)unused;
+    tn_client_disconnect(client);
+    return 0;
+}
+
+static void *keep_busy(void *unused)
+{
+    while (tn_lock_held(lock, NULL, NULL)) {
+        struct tn_watch *watch = NULL; /* its thread begins to use OpenSSL, and ends */
+        (void)tn_client_watch(client, "k", false, 0, &watch, WHY);
+        tn_client_disconnect(client);
+        int error = get(LONG_MS);
+        if (error != TN_OK && error != TN_ERROR_CLOSED) {
+            warnx("%s", why);
+            _exit(3);
+        }
+        tn_watch_close(watch);
+        successes++;
+    }
+    return unused;
+}
+
+static int start_busy(int count)
+{
+    while (threads_count < count && threads_count < THREADS_MAX) {
+        if (pthread_create(&threads[threads_count++], NULL, keep_busy, NULL) != 0) {
+            errx(2, "no thread");
+        }
+    }
+    while (successes == 0) {
+        usleep(1000);
+    }
+    return 0;
+}
+
+/* Only an update makes these check their keys. */
+static int add_registrations(int count)
+{
+    int error = TN_OK;
+    for (int i = 0; i < count && i < THREADS_MAX && error == TN_OK; i++) {
+        const char key[] = {(char)('0' + i), '\0'};
+        error = tn_client_register(client, key, "v", 1, (const char *[]){"ttl=24h", NULL},
+                                   from_ms(LONG_MS), &registrations[i], WHY);
+    }
+    return error;
+}
+
+static int update_all(int exits)
+{
+    int error = TN_OK;
+    exits_in_warning = exits != 0;
+    for (int i = 0; i < THREADS_MAX && registrations[i] != NULL && error == TN_OK; i++) {
+        error = tn_registration_update(registrations[i], "w", 1, WHY);
+    }
+    return error;
+}
+
+static int unregister(int index)
+{
+    return tn_registration_close(registrations[index], WHY);
+}
+
 static int skip(int seconds)
 {
     skipped_seconds += seconds;
@@ -202,14 +318,17 @@ static int count(int of_warnings)
 static void at_exit(void)
 {
     if (gets_at_exit) {
-        dprintf(STDOUT_FILENO, "%d %s\n", get(LONG_MS), why);
+        char state[32];
+        (void)snprintf(state, sizeof(state), "held=%d active=%d sending=%d",
+                       tn_lock_held(lock, NULL, NULL), tn_registration_active(registrations[0]),
+                       is_in_send);
+        if (!tn_lock_held(lock, NULL, NULL) && !is_in_send) {
+            (void)join(0);
+        }
+        int closed = unregister(0);
+        int error = get(LONG_MS);
+        dprintf(STDOUT_FILENO, "%d %s closed=%d %s\n", error, state, closed, why);
     }
-}
-
-static int leave(int status)
-{
-    gets_at_exit = true;
-    exit(status);
 }
 
 int main(int argc, const char **argv)
@@ -218,15 +337,32 @@ int main(int argc, const char **argv)
         const char *word;
         int (*run)(int number);
     } commands[] = {
-        {"get", get},         {"put", put},
-        {"lock", take},       {"unlock", release},
-        {"start", start},     {"join", join},
-        {"fork", make_child}, {"fork_in_send", make_child_during_send},
-        {"skip", skip},       {"sockets", count_sockets},
-        {"count", count},     {"exit", leave},
+        {"get", get},
+        {"put", put},
+        {"lock", take},
+        {"unlock", release},
+        {"start", start},
+        {"join", join},
+        {"fork", make_child},
+        {"fork_in_send", make_child_during_send},
+        {"skip", skip},
+        {"sockets", count_sockets},
+        {"count", count},
+        {"exit", leave},
+        {"copy", make_copy},
+        {"child_sockets", count_sockets_of_child},
+        {"disconnect", disconnect},
+        {"slow_send", begin_slow_send},
+        {"busy", start_busy},
+        {"register", add_registrations},
+        {"update", update_all},
+        {"unregister", unregister},
     };
     options = argv + (argc > 0);
-    if (atexit(at_exit) != 0 || tn_client_open(options, on_warning, NULL, &client, WHY) != TN_OK) {
+    const char *first = getenv("OPENSSL_FIRST");
+    if (atexit(at_exit) != 0 ||
+        (first != NULL && OPENSSL_init_crypto(strtoull(first, NULL, 0), NULL) != 1) ||
+        tn_client_open(options, on_warning, NULL, &client, WHY) != TN_OK) {
         errx(2, "%s", why);
     }
     char word[16];

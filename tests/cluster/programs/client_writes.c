@@ -43,10 +43,11 @@ static void transactions(void)
     int64_t first = written;
     CHECK(first == old + 1 && has("t/a", "1", 1, first) && has("t/empty", "", 0, first));
 
-    FAILS(WRITE(NULL, {PUT("t/new", "1"), .is_conditional = true, .revision = TN_IF_MISSING},
-                {.key = "t/old", .is_delete = true},
-                {PUT("t/a", "2"), .is_conditional = true, .revision = old}),
+    FAILS(WRITE(NULL, {PUT("t/new", "1"), .revision = TN_IF_MISSING},
+                {.key = "t/old", .is_delete = true}, {PUT("t/a", "2"), .revision = old}),
           CONFLICT, "\"t/a\"");
+    FAILS(WRITE(NULL, {PUT("t/a", "2"), .revision = TN_IF_MISSING}), CONFLICT, "\"t/a\"");
+    FAILS(tn_client_put(client, "t/a", "2", 1, 0, LONG, NULL, WHY), CONFLICT, "\"t/a\"");
     FAILS(WRITE(NULL, {PUT("t/new", "1")}, {PUT("t/a", "2"), .is_conditional = true}), CONFLICT,
           "\"t/a\"");
     CHECK(is_missing("t/new") && has("t/old", "1", 1, old) && has("t/a", "1", 1, first));
@@ -70,7 +71,7 @@ static void bad_writes(void)
                 {.key = "\xff", .is_delete = true}),
           INVALID, "twice");
     FAILS(WRITE(NULL, {PUT("b/a", "1")}, {0}), INVALID, "key");
-    FAILS(WRITE(NULL, {PUT("b/a", "1"), .revision = 7}), INVALID, "is_conditional");
+    FAILS(WRITE(NULL, {PUT("b/a", "1"), .revision = -7}), INVALID, "-7");
     FAILS(WRITE(NULL, {PUT("b/a", "1"), .is_delete = true}), INVALID, "deletion");
     FAILS(WRITE(NULL, {PUT("b/a", "1"), .ends_with_guard = true}), INVALID, "needs a guard");
     FAILS(WRITE(NULL, {"b/a", "", 6 << 20, .revision = 0}, {"b/b", "", 6 << 20, .revision = 0}),
@@ -339,6 +340,11 @@ static void plain_holders(void)
     OK(tn_client_holder(client, name, LONG, &holder, WHY));
     CHECK(is_holder(holder, first, "one", "names") &&
           is_holder(holder->next, second, "two", "leader") && holder->next->next == NULL);
+    free(holder);
+    OK(tn_lock_close(first, WHY));
+    first = take(name, LIST("label=two", "ttl=1s")); /* as the second lock of Python's lead() */
+    OK(tn_client_holder(client, name, LONG, &holder, WHY));
+    CHECK(is_holder(holder, second, "two", "leader") && holder->next == NULL);
     free(holder);
     OK(tn_lock_close(first, WHY));
     OK(tn_lock_close(second, WHY));

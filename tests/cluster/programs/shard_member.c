@@ -5,6 +5,7 @@
  *   add GROUP    propose a value, and print the count
  *   read GROUP   print the latest count
  *   move GROUP MEMBER   hand the lead over
+ *   delete GROUP   delete a group that is not open
  *
  * With the variable HAS_STORE, the member has a key-value store. With HALTS_IN=GROUP, it does not
  * know the values of that group. */
@@ -39,6 +40,9 @@ static int run_command(const char *verb, uint32_t id, const char *members)
         const struct tn_group_options options = {
             .id = id, .machines = &machine, .machines_count = 1, .members = members};
         return tn_group_open(node, &options, &groups[id], text, sizeof(text));
+    }
+    if (strcmp(verb, "delete") == 0) {
+        return tn_group_delete(node, id, text, sizeof(text));
     }
     if (strcmp(verb, "move") == 0) {
         return tn_group_hand_over(groups[id], members);

@@ -19,7 +19,7 @@ if os.environ.get("LD_LIBRARY_PATH") != LIBRARIES:  # it is read when a process 
               {**os.environ, "LD_LIBRARY_PATH": LIBRARIES})
 
 from python_uses import failure_of  # noqa: E402
-import tenure_node  # noqa: E402
+import tenure.node  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="obstacles-python-"))
 CLIENT, *ports = (f"127.0.0.1:{port}" for port in cluster.free_ports(5))
@@ -38,7 +38,7 @@ class Counter:
 
 
 def start(name, **flags):
-    nodes[name] = tenure_node.Node(name=name, listen_peer=PEERS[name], data_dir=SCRATCH / name,
+    nodes[name] = tenure.node.Node(name=name, listen_peer=PEERS[name], data_dir=SCRATCH / name,
                                    lease="1s", log_level="error", admission_wait=PATIENCE, **flags)
 
 

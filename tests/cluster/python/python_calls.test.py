@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Each call of tenure_node works on the thread that has opened the group, on another thread, and in
+"""Each call of tenure.node works on the thread that has opened the group, on another thread, and in
 a task of asyncio: at first, after a checkpoint, and after a restart from that checkpoint.
 
 The names of the calls come from the module. A call without a trial in this file fails the test.
@@ -29,7 +29,7 @@ if os.environ.get("LD_LIBRARY_PATH") != LIBRARIES:  # it is read when a process 
               {**os.environ, "LD_LIBRARY_PATH": LIBRARIES})
 
 import tenure  # noqa: E402
-import tenure_node  # noqa: E402
+import tenure.node  # noqa: E402
 from machines import Counts, CountsInFile  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-calls-"))
@@ -40,8 +40,8 @@ suite = tap.Suite()
 
 def public_calls():
     blocks = ("__enter__", "__aenter__")
-    for name in tenure_node.__all__:
-        item = getattr(tenure_node, name)
+    for name in tenure.node.__all__:
+        item = getattr(tenure.node, name)
         if not inspect.isclass(item):
             yield name
         elif not issubclass(item, (tuple, Exception)):
@@ -67,7 +67,7 @@ def new_folder():
 
 
 def open_node(folder):
-    return tenure_node.Node(name="one", data_dir=folder / "data", log_level="error",
+    return tenure.node.Node(name="one", data_dir=folder / "data", log_level="error",
                             table=["names=2s", "leader=2s"])
 
 
@@ -177,8 +177,8 @@ def a_further_node(_program):
     """Its group loads files when it opens. The directory is free when close() returns."""
     files, folder = new_folder(), new_folder()
     (files / "counts.json").write_text('[1, {"a": 41}]')
-    tenure_node.backup_from_files(folder / "backup", files, covered=1)
-    tenure_node.restore_backups([folder / "backup"], folder / "data", name="one")
+    tenure.node.backup_from_files(folder / "backup", files, covered=1)
+    tenure.node.restore_backups([folder / "backup"], folder / "data", name="one")
     program = Program(folder, CountsInFile)
     assert program.count() == 41
     program.node.close()

@@ -23,7 +23,7 @@ if os.environ.get("LD_LIBRARY_PATH") != LIBRARIES:  # it is read when a process 
     os.execve(sys.executable, [sys.executable, __file__],
               {**os.environ, "LD_LIBRARY_PATH": LIBRARIES})
 
-import tenure_node  # noqa: E402
+import tenure.node  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-checkpoints-"))
 NO_BOUND = (1 << 64) - 1
@@ -46,11 +46,11 @@ class Machine:
 
 def options_in_c(node, number, **options):
     """What tn_group_open() gets. The group is opened, and makes a checkpoint."""
-    library, seen = tenure_node._library(), []
+    library, seen = tenure.node._library(), []
     open_group = library.tn_group_open
 
     def spy(handle, given, *rest):
-        given_options = ctypes.cast(given, ctypes.POINTER(tenure_node._GroupOptions)).contents
+        given_options = ctypes.cast(given, ctypes.POINTER(tenure.node._GroupOptions)).contents
         seen.extend(getattr(given_options, name) for name in
                     ("checkpoint_log_bytes", "checkpoint_replay_ns", "log_keep_slots"))
         return open_group(handle, given, *rest)
@@ -108,7 +108,7 @@ def bounds_decide(node):
 
 def main():
     port, = cluster.free_ports(1)
-    with tenure_node.Node(name="a", peers=f"a=127.0.0.1:{port}", data_dir=SCRATCH / "a") as node:
+    with tenure.node.Node(name="a", peers=f"a=127.0.0.1:{port}", data_dir=SCRATCH / "a") as node:
         options_reach_the_library(node)
         bad_options_are_refused(node)
         bounds_decide(node)

@@ -216,6 +216,9 @@ def who_does_not_call_the_name_of_a_silent_owner_free(name, _kind):
                 assert failure_of(lambda: client.who(name, table=table)).code == "no_quorum"
             else:
                 assert client.who(name, table=table) == [], (fields, table)
+    client = tenure.Client(FakeServer(None, page=silent, unknown_paths=["/v1/plain"]).endpoint)
+    for table in (None, "names", "leader"):
+        assert failure_of(lambda: client.who(name, table=table)).code == "no_quorum"
 
 
 def the_variables_of_the_tool_are_read(name, _kind):

@@ -19,7 +19,7 @@ import types
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "python"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "house"))
 import tap  # noqa: E402
-from tenure_node import _hash  # noqa: E402
+from tenure.node import _hash  # noqa: E402
 
 
 @dataclasses.dataclass(frozen=True)

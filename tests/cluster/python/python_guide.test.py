@@ -48,20 +48,11 @@ group.read(lambda: 1).upper()  # type: ignore[attr-defined]
 sim.run(lambda directory: Adder(), lambda random: b"1", seeds="9")  # type: ignore[arg-type]
 """
 PROGRAMS = {
-    "new_names": """import tenure, tenure as names
+    "mistakes": """import tenure, tenure as names
 from tenure import node, sim
 keys = tenure.Client()
 keys.delete("a", prefix=True).upper()  # type: ignore[attr-defined]
 is_deleted: bool = keys.delete("a")
-""" + MISTAKES_WITH_KEYS + MISTAKES_WITH_MACHINES,
-    "aliases": """import tenure.node, tenure.sim
-import tenure_keys as names, tenure_node as node, tenure_sim as sim
-keys = names.Keys(tenure.Client())
-with tenure.Client().durable_lock("a") as durable:
-    keys.put("a", "b", guard=keys.guard(durable), if_revision=names.MISSING)
-def same_types(pair: names.Pair, member: node.Node, report: sim.Report
-               ) -> tuple[tenure.Pair, tenure.node.Node, tenure.sim.Report]:
-    return pair, member, report
 """ + MISTAKES_WITH_KEYS + MISTAKES_WITH_MACHINES,
     "awaits": """import tenure
 async def use(client: tenure.aio.Client) -> None:

@@ -25,8 +25,7 @@ from python_store import (LOST_ANSWERS, NO_PATH, OPEN, NoAnswer, Proxy, Store,  
                           encoded, ends_by_ctrl_c, is_write, keys_at, version_of)
 from python_uses import Call, failure_of, fork, status_of, tenure  # noqa: E402
 
-import tenure_keys  # noqa: E402
-from tenure_keys import DELETE, LIST_BEGIN, LIST_END, MISSING, PUT, Delete, Put  # noqa: E402
+from tenure import DELETE, LIST_BEGIN, LIST_END, MISSING, PUT, Delete, Put  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-keys-"))
 QUOTA = 4 << 20
@@ -73,7 +72,7 @@ def fill(keys, names, value=""):
 
 
 def keys_and_values_come_back_as_given(name, store):
-    keys = store.keys
+    keys = store.client
     assert keys.get(name) is None and keys.delete(name) is False
     for key, value, stored in ((name, "é", "é".encode()), (name + "ü\n", b"", b""),
                                (name.encode() + b"\0\xff", b"\xfe\0", b"\xfe\0")):
@@ -86,14 +85,14 @@ def keys_and_values_come_back_as_given(name, store):
 
 
 def a_write_is_all_or_nothing(name, store):
-    keys, a, b, c = store.keys, f"{name}/a", f"{name}/b", f"{name}/c"
+    keys, a, b, c = store.client, f"{name}/a", f"{name}/b", f"{name}/c"
     first = keys.write([Put(a, "1", if_revision=MISSING), Put(b, "1")])
     for wrong, words in ((Put(b, "2", if_revision=MISSING), "exists already"),
                          (Delete(b, if_revision=first - 1), f"has revision {first}"),
                          (Put(c, "2", if_revision=first), "does not exist")):
         error = failure_of(keys.write, [Put(name, ""), Put(a, "2", if_revision=first), wrong])
         error = pickle.loads(pickle.dumps(error))
-        assert type(error) is tenure_keys.Conflict and error.key == wrong.key, error
+        assert type(error) is tenure.Conflict and error.key == wrong.key, error
         assert wrong.key in str(error) and words in str(error), error
     assert keys.list(name) == [(a, b"1", first), (b, b"1", first)]
     second = keys.write([Delete(a, if_revision=first), Put(c, "2")])
@@ -101,7 +100,7 @@ def a_write_is_all_or_nothing(name, store):
 
 
 def a_wrong_write_gets_advice(name, store):
-    keys = store.keys
+    keys = store.client
     for writes in ([Put(name, ""), Put(name.encode(), "")], [Delete(name), Delete(name)]):
         assert "twice" in refusal(ValueError, lambda: keys.write(writes))
     for call in (lambda: keys.write([]), lambda: keys.put("", ""), lambda: keys.watch(""),
@@ -111,7 +110,7 @@ def a_wrong_write_gets_advice(name, store):
         refusal(ValueError, call)
     for call in (lambda: keys.put(name, 5), lambda: keys.get(None), lambda: keys.write([name]),
                  lambda: keys.put(name, "", if_revision=False), lambda: keys.get(name, timeout="1"),
-                 lambda: keys.watch("", prefix=name), lambda: tenure_keys.Keys("db1:2379")):
+                 lambda: keys.watch("", prefix=name)):
         refusal(TypeError, call)
     assert "brackets" in refusal(TypeError, lambda: keys.write(Put(name, "")))
     assert "/no/ca.pem" in refusal(FileNotFoundError, lambda: tenure.Client("a:1", ca="/no/ca.pem"))
@@ -126,17 +125,17 @@ def a_wrong_write_gets_advice(name, store):
 
 def a_list_has_one_revision(name, store):
     names = [f"{name}/{number:04}" for number in range(700)]
-    fill(store.keys, names)
-    store.keys.put(f"{name}0", "after the prefix")
+    fill(store.client, names)
+    store.client.put(f"{name}0", "after the prefix")
     for limit, has_more in ((1, True), (100, True), (699, True), (700, False), (701, False)):
-        listing = store.keys.list(f"{name}/", limit=limit)
+        listing = store.client.list(f"{name}/", limit=limit)
         assert [pair.key for pair in listing] == names[:limit] and listing.has_more == has_more
-    assert set(names) < {pair.key for pair in store.keys.list("")}
+    assert set(names) < {pair.key for pair in store.client.list("")}
     proxy, revisions = Proxy(store.hosts[0]), []
 
     def change_after_the_first_page(request):
         if proxy.count("/v3/kv/range") in (2, 5):
-            revisions.append(store.keys.put(names[-1], str(len(revisions))))
+            revisions.append(store.client.put(names[-1], str(len(revisions))))
         if proxy.count("/v3/kv/range") == 5:
             store.compact()
 
@@ -149,11 +148,11 @@ def a_list_has_one_revision(name, store):
 
 def a_page_is_bounded(name, store):
     names = [f"{name}/{number:02}" for number in range(30)]
-    fill(store.keys, names, "x" * 3000)
+    fill(store.client, names, "x" * 3000)
     tenure._calls._PAGE_BYTES, tenure._calls._PAGE_BYTES_MAX = 10000, 40000
     pages = list(tenure._calls._Call(store.client, None).pages(tenure._values._range(name, True)))
     assert max(len(page["kvs"]) for page in pages) < 10
-    assert [pair.key for pair in store.keys.list(name)] == names
+    assert [pair.key for pair in store.client.list(name)] == names
 
 
 def a_plain_write_is_sent_once(name, store):
@@ -163,7 +162,7 @@ def a_plain_write_is_sent_once(name, store):
         keys.get(name)  # the write gets a kept connection
         proxy.rule = lambda request: {OPEN: NO_PATH, "/v3/kv/txn": action}.get(request.path)
         error = failure_of(keys.put, name, str(number))
-        assert type(error) is tenure_keys.OutcomeUnknown, (action, error)
+        assert type(error) is tenure.OutcomeUnknown, (action, error)
         assert version_of(name, store) == number + 1 == proxy.count("/v3/kv/txn"), action
 
 
@@ -196,7 +195,7 @@ def a_refused_write_goes_on(name, store):
         for others in ([], store.hosts[1:]):
             applied = proxy.once(action, is_meant)
             revision = keys_at(proxy.endpoint, *others).put(name, "")
-            assert applied.is_set() and store.keys.get(name).revision == revision
+            assert applied.is_set() and store.client.get(name).revision == revision
     keys = keys_at(proxy.endpoint)
     keys.put(name, "")
     time.sleep(0.1)  # so that the next write needs a probe
@@ -230,13 +229,13 @@ def a_call_ends_in_time_or_by_ctrl_c(name, store):
 
 
 def a_guard_stands_for_one_grant(name, store):
-    keys, lock = store.keys, store.client.durable_lock(f"lock-{name}", ttl=600)
-    assert type(failure_of(keys.guard, lock)) is tenure.LockLost
+    keys, lock = store.client, store.client.durable_lock(f"lock-{name}", ttl=600)
+    assert "has not acquired" in refusal(ValueError, lambda: keys.guard(lock))
     with lock:
         guard = keys.guard(lock)
         keys.write([Put(name, "stays"), Put(f"{name}/a", "ends", ends_with_guard=True)], guard)
         error = failure_of(lambda: keys.put(name, "", if_revision=MISSING, guard=guard))
-        assert type(error) is tenure_keys.Conflict and error.key == name, error
+        assert type(error) is tenure.Conflict and error.key == name, error
         assert "durable_lock()" in refusal(TypeError, lambda: keys.put(name, "", guard=name))
         assert "waiter" in refusal(ValueError, lambda: keys.put(f"{lock.name}/a", "", guard=guard))
         assert len(keys.list(name)) == 2
@@ -256,30 +255,30 @@ def a_guard_stands_for_one_grant(name, store):
 def a_forced_unlock_ends_the_guard(name, store):
     lock = store.client.durable_lock(f"lock-{name}", ttl=600)
     lock.acquire()
-    guard = store.keys.guard(lock)
+    guard = store.client.guard(lock)
     assert cluster.run([cluster.TENURE, "unlock", "--endpoints", store.hosts[0], "--durable",
                         "--force", lock.name])[0] == 0
-    error = failure_of(lambda: store.keys.put(name, "", guard=guard))
+    error = failure_of(lambda: store.client.put(name, "", guard=guard))
     assert type(error) is tenure.LockLost and "force" in str(error), error
-    assert lock.held() and store.keys.get(name) is None  # only the store knows it yet
+    assert lock.held() and store.client.get(name) is None  # only the store knows it yet
 
 
 def an_expiry_ends_the_guard_and_its_keys(name, store):
     proxy = Proxy(store.hosts[0])
     lock = tenure.Client(proxy.endpoint).durable_lock(f"lock-{name}", ttl=3)
     lock.acquire()
-    guard = store.keys.guard(lock)
-    revision = store.keys.put(name, "", guard=guard, ends_with_guard=True)
+    guard = store.client.guard(lock)
+    revision = store.client.put(name, "", guard=guard, ends_with_guard=True)
     proxy.block()
-    assert store.keys.watch(name, revision=revision + 1).next(PATIENCE).kind is DELETE
-    assert type(failure_of(lambda: store.keys.put(name, "", guard=guard))) is tenure.LockLost
+    assert store.client.watch(name, revision=revision + 1).next(PATIENCE).kind is DELETE
+    assert type(failure_of(lambda: store.client.put(name, "", guard=guard))) is tenure.LockLost
 
 
 # ---- Watches ------------------------------------------------------------------------------------
 
 
 def a_watch_lists_and_follows(name, store):
-    keys, names = store.keys, [f"{name}/{number:04}" for number in range(1500)]
+    keys, names = store.client, [f"{name}/{number:04}" for number in range(1500)]
     fill(keys, names)
     with keys.watch(f"{name}/", prefix=True) as watch:
         assert not watch.in_touch
@@ -300,12 +299,12 @@ def a_watch_lists_and_follows(name, store):
 
 def a_watch_replaces_a_dead_stream(name, store):
     proxy, warnings = Proxy(store.hosts[0]), Warnings()
-    first = store.keys.put(name, "")
+    first = store.client.put(name, "")
     watches = [keys_at(proxy.endpoint, timeout=0.5).watch(name, revision=revision)
                for revision in (None, first + 1)]
     listed(watches[0])
-    for change, kind in ((lambda: store.keys.put(name, ""), PUT),
-                         (lambda: store.keys.delete(name), DELETE)):
+    for change, kind in ((lambda: store.client.put(name, ""), PUT),
+                         (lambda: store.client.delete(name), DELETE)):
         assert wait_for(lambda: sum(not one.is_dead for one in proxy.streams()) == 2 and
                         all(watch.in_touch for watch in watches))
         for stream in proxy.streams():
@@ -331,16 +330,16 @@ def a_quiet_watch_keeps_its_stream(name, store):
 
 
 def a_compaction_makes_a_watch_list_anew(name, store):
-    proxy, first = Proxy(store.hosts[0]), store.keys.put(name, "old")
+    proxy, first = Proxy(store.hosts[0]), store.client.put(name, "old")
     keys = keys_at(proxy.endpoint, timeout=0.5)
     watch, from_revision = keys.watch(name), keys.watch(name, revision=first)
     assert listed(watch) == {name: "old"} and from_revision.next(PATIENCE).revision == first
     proxy.block()
     assert wait_for(lambda: not watch.in_touch)
-    store.keys.put(name, "new")
+    store.client.put(name, "new")
     store.compact()
     proxy.unblock()
-    assert type(failure_of(next, from_revision)) is tenure_keys.Compacted
+    assert type(failure_of(next, from_revision)) is tenure.Compacted
     assert listed(watch) == listed(from_revision) == {name: "new"}
     assert wait_for(lambda: watch.in_touch)
 
@@ -350,10 +349,10 @@ def progress_keeps_a_watch_ahead_of_compactions(name, store):
     watch = keys_at(proxy.endpoint).watch(name)
     listed(watch)
     assert wait_for(proxy.streams)
-    passed = store.keys.put(f"{name}-other", "")
+    passed = store.client.put(f"{name}-other", "")
     assert wait_for(lambda: watch._follower._next > passed)
     proxy.block()
-    revision = store.keys.put(name, "")
+    revision = store.client.put(name, "")
     store.post("kv/compaction", revision=revision, physical=True)
     proxy.unblock()
     assert watch.next(PATIENCE) == (PUT, name, b"", revision)
@@ -362,13 +361,27 @@ def progress_keeps_a_watch_ahead_of_compactions(name, store):
 def a_store_that_has_gone_back_is_listed_anew(name, store):
     proxy = Proxy(store.hosts[0])
     for _ in range(5):
-        store.keys.put(name, "old")
+        store.client.put(name, "old")
     watch = keys_at(proxy.endpoint).watch(name)
     assert listed(watch) == {name: "old"}
     keys_at(store.spare).put(name, "new")
     proxy.member = store.spare
     proxy.cut()
     assert listed(watch) == {name: "new"}
+
+
+def another_cluster_with_a_higher_revision_is_listed_anew(name, store):
+    proxy, spare = Proxy(store.spare), keys_at(store.spare)
+    revision = spare.put(name, "old")
+    watches = [keys_at(proxy.endpoint).watch(name, revision=one) for one in (0, revision)]
+    assert listed(watches[0]) == {name: "old"} and watches[1].next(PATIENCE).text == "old"
+    while store.client.put(name, "new") <= revision:
+        pass
+    proxy.member = store.hosts[0]
+    proxy.cut()
+    assert listed(watches[0]) == {name: "new"}
+    assert "another cluster" in refusal(tenure.Compacted, lambda: watches[1].next(PATIENCE))
+    assert listed(watches[1]) == {name: "new"}
 
 
 def each_change_comes_once_while_a_member_fails(name, store):
@@ -446,6 +459,7 @@ USES = [
     a_watch_replaces_a_dead_stream,
     a_compaction_makes_a_watch_list_anew, progress_keeps_a_watch_ahead_of_compactions,
     a_store_that_has_gone_back_is_listed_anew, a_quiet_watch_keeps_its_stream,
+    another_cluster_with_a_higher_revision_is_listed_anew,
     a_full_store_refuses_a_write, calls_and_watches_work_with_certificates,
     each_change_comes_once_while_a_member_fails,  # it stops a member
     a_login_is_renewed_and_has_its_rights]  # the last: it turns authentication on

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""tenure_node: on_leadership, and readiness."""
+"""tenure.node: on_leadership, and readiness."""
 # needs: tenure_shared
 # build: plain
 import os
@@ -22,7 +22,7 @@ if os.environ.get("LD_LIBRARY_PATH") != LIBRARIES:  # it is read when a process 
     os.execve(sys.executable, [sys.executable, __file__],
               {**os.environ, "LD_LIBRARY_PATH": LIBRARIES})
 
-import tenure_node  # noqa: E402
+import tenure.node  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-leadership-"))
 suite = tap.Suite()
@@ -40,7 +40,7 @@ class Machine:
 def open_nodes(*names):
     peers = ",".join(f"{name}=127.0.0.1:{port}"
                      for name, port in zip(names, cluster.free_ports(len(names))))
-    return [tenure_node.Node(name=name, peers=peers, data_dir=SCRATCH / name, bootstrap=True,
+    return [tenure.node.Node(name=name, peers=peers, data_dir=SCRATCH / name, bootstrap=True,
                              table=["leader=1s"]) for name in names]
 
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""State machines in Python: once-only proposals, asyncio, members, files, and tenure_sim."""
+"""State machines in Python: once-only proposals, asyncio, members, files, and tenure.sim."""
 # needs: tenure_shared tenure_sim_shared program_tenured
 # timeout: 180
 # build: plain
@@ -26,8 +26,8 @@ if os.environ.get("LD_LIBRARY_PATH") != LIBRARIES:  # it is read when a process 
               {**os.environ, "LD_LIBRARY_PATH": LIBRARIES})
 
 import tenure  # noqa: E402
-import tenure_node  # noqa: E402
-import tenure_sim  # noqa: E402
+import tenure.node  # noqa: E402
+import tenure.sim  # noqa: E402
 from machines import Balance, Counts, CountsInFile, FAULTY, draw  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-machines-"))
@@ -75,34 +75,34 @@ class DigestRaises(Counts):
 
 
 def own_digests():
-    report = tenure_sim.run(CountsInFile, draw, seeds=3)
+    report = tenure.sim.run(CountsInFile, draw, seeds=3)
     suite.check("a_machine_with_digest_needs_no_second_one", report.executions > 0, report)
     for kind, words in ((DigestsItsAddress, "the machine's digest()"),
                         (DigestsItsProcess, "another process"), (DigestRaises, "KeyError")):
-        fault = raised(tenure_sim.Fault,
-                       lambda: tenure_sim.run(kind, draw, lambda machine: machine.counts, seeds=1))
+        fault = raised(tenure.sim.Fault,
+                       lambda: tenure.sim.run(kind, draw, lambda machine: machine.counts, seeds=1))
         suite.check(f"it_finds_{kind.__name__}", words in str(fault), fault)
 
 
 def simulator():
-    report = tenure_sim.run(CountsWithoutDigest, draw, seeds=10)
+    report = tenure.sim.run(CountsWithoutDigest, draw, seeds=10)
     suite.check("a_sound_machine_passes", report.loads > 0 and report.newcomers > 0, report)
-    report = tenure_sim.run(CountsInFile, draw, lambda machine: machine.counts, seeds=10)
+    report = tenure.sim.run(CountsInFile, draw, lambda machine: machine.counts, seeds=10)
     suite.check("so_does_one_with_files", report.loads > 0 and report.checkpoints == 0, report)
-    report = tenure_sim.run(Balance, lambda random: b"%d" % random.randint(-9, 9), seeds=5)
+    report = tenure.sim.run(Balance, lambda random: b"%d" % random.randint(-9, 9), seeds=5)
     suite.check("and_one_that_prepares_and_refuses_values", report.executions > 0, report)
-    fault = raised(tenure_sim.Fault, lambda: tenure_sim.run(Balance, lambda random: b"-1", seeds=1))
+    fault = raised(tenure.sim.Fault, lambda: tenure.sim.run(Balance, lambda random: b"-1", seeds=1))
     suite.check("but_not_if_it_refuses_all", "the balance is only 0" in str(fault.__cause__), fault)
-    report = tenure_sim.run(Tips, lambda random: random.choice([b"-2", b"tip"]), seeds=5,
+    report = tenure.sim.run(Tips, lambda random: random.choice([b"-2", b"tip"]), seeds=5,
                             skip_preparation=lambda value: value == b"tip")
     suite.check("values_can_skip_the_preparation", report.executions > 0, report)
     for kind, words in FAULTY:
-        fault = raised(tenure_sim.Fault, lambda: tenure_sim.run(kind, draw, kind.digest, seeds=20))
+        fault = raised(tenure.sim.Fault, lambda: tenure.sim.run(kind, draw, kind.digest, seeds=20))
         suite.check(f"it_finds_{kind.__name__}", words in str(fault) and fault.seed > 0, fault)
-    fault = raised(AssertionError, lambda: tenure_sim.run(
+    fault = raised(AssertionError, lambda: tenure.sim.run(
         Counts, draw, invariant=lambda machine: len(machine.counts) < 3))
     suite.check("an_invariant_may_return_false", "invariant" in str(fault), fault)
-    error = raised(TypeError, lambda: tenure_sim.run(FileWithoutDigest, draw))
+    error = raised(TypeError, lambda: tenure.sim.run(FileWithoutDigest, draw))
     suite.check("a_missing_digest_is_explained", "needs a digest" in str(error), error)
 
 
@@ -114,7 +114,7 @@ class Member:
                       "admission_wait": cluster.PATIENCE}
 
     def start(self):
-        self.node = tenure_node.Node(**self.flags)
+        self.node = tenure.node.Node(**self.flags)
         self.machine = CountsInFile(self.flags["data_dir"])
         self.found = []
         self.group = self.node.group(self.machine, on_comparison=self.found.append)
@@ -125,8 +125,8 @@ class Member:
 
 def propose_with_chosen_id(group, client, sequence):
     """Proposes with a chosen client id, as a C program does that has not registered."""
-    options = tenure_node._ProposeOptions(machine=1, client=client, sequence=sequence)
-    return tenure_node._library().tn_group_propose_wait(
+    options = tenure.node._ProposeOptions(machine=1, client=client, sequence=sequence)
+    return tenure.node._library().tn_group_propose_wait(
         group._handle.pointer, b"chosen", 6, ctypes.byref(options), None, 0, None)
 
 
@@ -189,7 +189,7 @@ def unknown_outcome(members):
 
     def lose_first_answer(*arguments):
         tries.append(call(*arguments))
-        return tenure_node._UNKNOWN if len(tries) == 1 else tries[-1]
+        return tenure.node._UNKNOWN if len(tries) == 1 else tries[-1]
 
     group._proposer._call = lose_first_answer
     result = group.propose(b"lost")
@@ -275,7 +275,7 @@ def children():
 
 def options():
     port, = cluster.free_ports(1)
-    with tenure_node.Node(name="r", peers=f"r=127.0.0.1:{port}", data_dir=SCRATCH / "r",
+    with tenure.node.Node(name="r", peers=f"r=127.0.0.1:{port}", data_dir=SCRATCH / "r",
                           reporter=cluster.TENURED) as node:
         suite.check("the_reporter_runs", wait_for(children), children())
 

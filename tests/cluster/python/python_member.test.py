@@ -22,7 +22,7 @@ if os.environ.get("LD_LIBRARY_PATH") != LIBRARIES:  # it is read when a process 
 
 import python_lock_uses  # noqa: E402
 import python_uses  # noqa: E402
-import tenure_node  # noqa: E402
+import tenure.node  # noqa: E402
 from python_uses import (Call, failure_of, fork, interrupt, is_interrupted, program,  # noqa: E402
                          signal_when, status_of, tenure)
 
@@ -31,7 +31,7 @@ suite = tap.Suite()
 
 
 def open_node(folder, **flags):
-    return tenure_node.Node(**{"data_dir": SCRATCH / folder, "log_level": "error", **flags})
+    return tenure.node.Node(**{"data_dir": SCRATCH / folder, "log_level": "error", **flags})
 
 
 class Locks:
@@ -62,7 +62,7 @@ class Echo:
 def stuck_group(node):
     """A group whose machine fails, and a list that is not empty once it has tried."""
     tries = []
-    tenure_node._log.disabled = True
+    tenure.node._log.disabled = True
     return node.group(Echo(lambda value: tries.append(value) or 1 / 0)), tries
 
 
@@ -75,7 +75,7 @@ def locks(name):
 
 
 def only_the_first_waiter_asks_the_library(name):
-    library, askers = tenure_node._library(), set()
+    library, askers = tenure.node._library(), set()
     with open_node(name) as node, node.lock(name) as lock:
         lease_open = library.tn_node_lease_open
         library.tn_node_lease_open = lambda *words: (askers.add(threading.current_thread()),
@@ -145,7 +145,7 @@ def a_child_keeps_neither_directory_nor_port(name):
         then(node)
 
     assert status_of(fork(member, lambda node: os._exit(0))) == 0
-    member(tenure_node.Node.close)
+    member(tenure.node.Node.close)
     open_node(name, listen_client=address).close()
 
 
@@ -212,12 +212,12 @@ def callbacks_do_not_wait_for_themselves(name):
 
 
 def the_program_ends_quietly_under_daemon_threads(name):
-    ended = program("import sys, tenure_node, threading, time\n"
+    ended = program("import sys, tenure.node, threading, time\n"
                     "class Machine:\n"
                     "    count = 0\n"
                     "    def execute(self, value):\n"
                     "        Machine.count += 1\n"
-                    "node = tenure_node.Node(data_dir=sys.argv[1], log_level='error')\n"
+                    "node = tenure.node.Node(data_dir=sys.argv[1], log_level='error')\n"
                     "group = node.group(Machine())\n"
                     "def propose():\n"
                     "    while True:\n"

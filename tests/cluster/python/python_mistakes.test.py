@@ -2,14 +2,12 @@
 """The Python modules report a truth test of a lock, and a callback that would never run."""
 # needs: tenure_shared program_tenured program_tenure
 # build: plain
-import contextlib
 import functools
 import os
 import pathlib
 import sys
 import tempfile
 import unittest
-import warnings
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "house"))
@@ -23,8 +21,8 @@ if os.environ.get("LD_LIBRARY_PATH") != LIBRARIES:  # it is read when a process 
     os.execve(sys.executable, [sys.executable, __file__],
               {**os.environ, "LD_LIBRARY_PATH": LIBRARIES})
 
-import tenure_node  # noqa: E402
-import tenure_sim  # noqa: E402
+import tenure.node  # noqa: E402
+import tenure.sim  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-mistakes-"))
 METHODS = ("execute", "save", "load", "commit", "covered", "pin_files", "unpin_files", "load_files",
@@ -53,7 +51,7 @@ DEFERRED = (coroutine, async_generator, generator, functools.partial(coroutine),
 
 
 def open_node(name):
-    return tenure_node.Node(name="one", data_dir=SCRATCH / name, log_level="error",
+    return tenure.node.Node(name="one", data_dir=SCRATCH / name, log_level="error",
                             table=["names=2s", "leader=2s"])
 
 
@@ -62,18 +60,13 @@ def machine(**methods):
 
 
 def a_truth_test_takes_no_lock(name, client):
-    warnings.simplefilter("error")
     with open_node(name) as node:
         for kind in (client.lock, client.lead, client.durable_lock, node.lock, node.lead):
-            with case.assertWarnsRegex(RuntimeWarning, "never acquired") as caught:
-                with kind(name) or contextlib.nullcontext() as handle:
-                    assert handle.held()
-            assert caught.filename == __file__
-            lock = kind(f"{name}2", wait=0)
-            case.assertRaisesRegex(TypeError, "write `with lock:`", bool, lock)
-            with lock as handle:
+            for lock in (kind(name), kind(f"{name}2", wait=0), kind(f"{name}3", wait=60)):
+                case.assertRaisesRegex(TypeError, "write `with lock:`", bool, lock)
+                with lock as handle:
+                    assert lock and handle
                 assert lock and handle
-            assert lock and handle
 
 
 def methods_that_would_not_run_are_refused(name, _client):
@@ -89,6 +82,16 @@ def methods_that_would_not_run_are_refused(name, _client):
                     case.assertRaisesRegex(TypeError, rf"^{method}\(\)", node.group, one)
 
 
+def methods_for_files_are_refused_without_the_others(name, _client):
+    with open_node(name) as node:
+        for methods in (["commit"], ["covered"], ["commit", "covered", "save", "load"]):
+            one = machine(**dict.fromkeys(methods, lambda *_: 0))
+            for call in (lambda: node.group(one),
+                         lambda: tenure.sim.run(lambda _: one, lambda _: b"")):
+                case.assertRaisesRegex(TypeError, rf"with {methods[0]}\(\).*pin_files\(\)", call)
+        node.group(machine(commit="a field", covered=0)).close()
+
+
 def callbacks_that_would_not_run_are_refused(name, client):
     with open_node(name) as node:
         for function in DEFERRED:
@@ -97,7 +100,7 @@ def callbacks_that_would_not_run_are_refused(name, client):
                     node.group(machine(), **{option: function})
             for option in ("make", "draw", "digest", "invariant", "skip_preparation"):
                 with case.assertRaisesRegex(TypeError, option):
-                    tenure_sim.run(**{"make": lambda _: machine(), "draw": lambda _: b"",
+                    tenure.sim.run(**{"make": lambda _: machine(), "draw": lambda _: b"",
                                       option: function})
     for function in (generator, async_generator):
         case.assertRaisesRegex(TypeError, "on_lost", client.lock(name, on_lost=function).acquire)
@@ -115,6 +118,7 @@ def main():
     server = cluster.Cluster(1, lease="8s", scratch=SCRATCH).start_all().wait_ready()
     python_uses.run(suite, [
         a_truth_test_takes_no_lock, methods_that_would_not_run_are_refused,
+        methods_for_files_are_refused_without_the_others,
         callbacks_that_would_not_run_are_refused, a_wrapped_coroutine_does_not_count_as_executed],
         "mistakes", tenure.Client(server.endpoints))
 

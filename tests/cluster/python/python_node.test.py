@@ -28,8 +28,8 @@ if os.environ.get("LD_LIBRARY_PATH") != LIBRARIES:  # it is read when a process 
               {**os.environ, "LD_LIBRARY_PATH": LIBRARIES})
 
 import tenure  # noqa: E402
-import tenure_node  # noqa: E402
-import tenure_sim  # noqa: E402
+import tenure.node  # noqa: E402
+import tenure.sim  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-node-"))
 suite = tap.Suite()
@@ -37,10 +37,10 @@ suite = tap.Suite()
 
 def layouts():
     """A C program prints each size and offset, and the constants."""
-    structs = [value for value in (*vars(tenure_node).values(), *vars(tenure_sim).values())
+    structs = [value for value in (*vars(tenure.node).values(), *vars(tenure.sim).values())
                if isinstance(value, type) and issubclass(value, ctypes.Structure)]
-    structs.remove(tenure_node._NodeOptions)
-    structs.remove(tenure_node._GroupStatus)
+    structs.remove(tenure.node._NodeOptions)
+    structs.remove(tenure.node._GroupStatus)
     lines, expected = [], []
 
     def compare(c_text, value):
@@ -49,42 +49,42 @@ def layouts():
 
     for struct in structs:
         name = f"struct {struct.__name__}"
-        may_grow = struct.__name__ in tenure_node._SIZES
+        may_grow = struct.__name__ in tenure.node._SIZES
         compare(f"sizeof({name}) {'>=' if may_grow else '=='} {ctypes.sizeof(struct)}", 1)
         for field, _ in struct._fields_:
             place = getattr(struct, field)
             compare(f"offsetof({name}, {field})", place.offset)
             compare(f"sizeof((({name} *)0)->{field})", place.size)
     # The module gives peer_tls more room than it has here.
-    more_room = f"{tenure_node._SIZES['tn_node_tls'][1]} - sizeof(struct tn_node_tls)"
+    more_room = f"{tenure.node._SIZES['tn_node_tls'][1]} - sizeof(struct tn_node_tls)"
     compare(f"offsetof(struct tn_node_options, reporter) + {more_room}",
-            tenure_node._NodeOptions.reporter.offset)
+            tenure.node._NodeOptions.reporter.offset)
     compare(f"offsetof(struct tn_node_options, stop_flag) + 2 * ({more_room})",
-            tenure_node._NodeOptions.stop_flag.offset)
+            tenure.node._NodeOptions.stop_flag.offset)
     compare("offsetof(struct tn_group_status, comparison) - offsetof(struct tn_group_status, "
-            "executed)", tenure_node._GroupStatus.others.size)
+            "executed)", tenure.node._GroupStatus.others.size)
     compare("offsetof(struct tn_group_status, leaderless) - offsetof(struct tn_group_status, "
-            "comparison)", tenure_node._GroupStatus.comparison.size)
-    for constant, value in (("TN_ROLLED_BACK", tenure_node._ROLLED_BACK),
-                            ("TN_ERROR_INVALID", tenure_node._INVALID),
-                            ("TN_ERROR_FULL", tenure_node._FULL),
-                            ("TN_ERROR_NO_QUORUM", tenure_node._NO_QUORUM),
-                            ("TN_ERROR_EVICTED", tenure_node._EVICTED),
-                            ("TN_ERROR_CONFLICT", tenure_node._CONFLICT),
-                            ("TN_ERROR_NOT_LEADER", tenure_node._NOT_LEADER),
-                            ("TN_ERROR_NOT_MEMBER", tenure_node._NOT_MEMBER),
-                            ("TN_ERROR_MACHINE", tenure_sim._MACHINE_FAULT),
-                            ("TN_RESULT_BYTES_MAX", tenure_node._RESULT_BYTES_MAX),
-                            ("TN_EXECUTE_RETRY", tenure_node._RETRY),
-                            ("TN_ERROR_BUSY", tenure_node._BUSY),
-                            ("TN_ERROR_CLOSED", tenure_node._CLOSED),
-                            ("TN_ERROR_UNKNOWN", tenure_node._UNKNOWN),
-                            ("TN_ERROR_TIMEOUT", tenure_node._TIMEOUT),
-                            ("TN_ERROR_NOT_FOUND", tenure_node._NOT_FOUND),
-                            ("TN_ERROR_IO", tenure_node._IO),
-                            ("TN_READ_LATEST", tenure_node._READ_LATEST)):
+            "comparison)", tenure.node._GroupStatus.comparison.size)
+    for constant, value in (("TN_ROLLED_BACK", tenure.node._ROLLED_BACK),
+                            ("TN_ERROR_INVALID", tenure.node._INVALID),
+                            ("TN_ERROR_FULL", tenure.node._FULL),
+                            ("TN_ERROR_NO_QUORUM", tenure.node._NO_QUORUM),
+                            ("TN_ERROR_EVICTED", tenure.node._EVICTED),
+                            ("TN_ERROR_CONFLICT", tenure.node._CONFLICT),
+                            ("TN_ERROR_NOT_LEADER", tenure.node._NOT_LEADER),
+                            ("TN_ERROR_NOT_MEMBER", tenure.node._NOT_MEMBER),
+                            ("TN_ERROR_MACHINE", tenure.sim._MACHINE_FAULT),
+                            ("TN_RESULT_BYTES_MAX", tenure.node._RESULT_BYTES_MAX),
+                            ("TN_EXECUTE_RETRY", tenure.node._RETRY),
+                            ("TN_ERROR_BUSY", tenure.node._BUSY),
+                            ("TN_ERROR_CLOSED", tenure.node._CLOSED),
+                            ("TN_ERROR_UNKNOWN", tenure.node._UNKNOWN),
+                            ("TN_ERROR_TIMEOUT", tenure.node._TIMEOUT),
+                            ("TN_ERROR_NOT_FOUND", tenure.node._NOT_FOUND),
+                            ("TN_ERROR_IO", tenure.node._IO),
+                            ("TN_READ_LATEST", tenure.node._READ_LATEST)):
         compare(constant, value)
-    for name, (number, size) in tenure_node._SIZES.items():
+    for name, (number, size) in tenure.node._SIZES.items():
         compare(f"TN__STRUCT_{name}", number)
         if name not in [struct.__name__ for struct in structs]:
             compare(f"sizeof(struct {name}) < {size}", 1)
@@ -95,7 +95,7 @@ def layouts():
     status, _, complaint = run(["cc", "-I", str(SOURCE / "include"), "-I", str(SOURCE / "src"),
                                 "-o", str(SCRATCH / "layout"), str(source)])
     printed = run([str(SCRATCH / "layout")])[1].splitlines() if status == 0 else []
-    expected.append(tenure_node._VERSION)
+    expected.append(tenure.node._VERSION)
     wrong = [f"C: {c}   Python: {p}" for c, p in zip(printed, expected) if c != p]
     suite.check("structs_constants_and_version_are_those_of_the_headers",
                 structs and len(printed) == len(expected) and not wrong,
@@ -155,7 +155,7 @@ def locks(node):
     with node.lead("office") as leader:
         suite.check("the_next_token_is_larger", leader.token > token, f"{token} {leader.token}")
     try:
-        tenure_node.Node(colour="red")
+        tenure.node.Node(colour="red")
         refused = False
     except ValueError as error:
         refused = "--colour" in str(error)
@@ -164,7 +164,7 @@ def locks(node):
 
 def machines(flags):
     register = Register(troubles=[b"b", b"save"])
-    with tenure_node.Node(**flags) as node:
+    with tenure.node.Node(**flags) as node:
         locks(node)
         group = node.group(register)
         suite.check("a_machine_executes_values", group.propose(b"a") == b"a")
@@ -184,7 +184,7 @@ def machines(flags):
     suite.check("a_closed_group_is_an_error",
                 error is not None and error.code == "TN_ERROR_CLOSED", repr(error))
     again = Register()
-    with tenure_node.Node(**flags) as node:
+    with tenure.node.Node(**flags) as node:
         group = node.group(again)
         suite.check("a_restart_loads_the_checkpoint_and_goes_on",
                     group.propose(b"c") == b"a b no bytes c" and again.loaded == b"a b no bytes",
@@ -196,8 +196,8 @@ def machines(flags):
 
 
 LOSER = """
-import sys, tenure, tenure_node
-with tenure_node.Node(name="two", data_dir=sys.argv[1], lease="300ms") as node:
+import sys, tenure, tenure.node
+with tenure.node.Node(name="two", data_dir=sys.argv[1], lease="300ms") as node:
     try:
         with node.lock("x") as lock:
             print("held", flush=True)
@@ -257,7 +257,7 @@ def example():
 
 
 def stop():
-    with tenure_node.Node(name="one", diskless=True, lease="3s") as node:
+    with tenure.node.Node(name="one", diskless=True, lease="3s") as node:
         lock = node.lock("task")
         lock.acquire()
         node.stop()

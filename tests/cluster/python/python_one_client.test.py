@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""What tenure.Client adds to the calls of Keys: locks as guards, deletion by prefix, and close().
-Also the names of the package."""
+"""tenure.Client: locks as guards, deletion by prefix, and close(). Also the names of the
+package."""
 import concurrent.futures
 import contextvars
 import pathlib
@@ -16,8 +16,6 @@ import python_uses  # noqa: E402
 import tap  # noqa: E402
 from cluster import PATIENCE, wait_for  # noqa: E402
 from python_uses import Call, failure_of, tenure  # noqa: E402
-
-import tenure_keys  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-one-client-"))
 suite = tap.Suite()
@@ -35,19 +33,15 @@ def keys_of(client, prefix):
     return [pair.key for pair in client.list(prefix)]
 
 
-def the_old_modules_have_the_same_classes(name, endpoints):
+def the_package_has_its_names(name, endpoints):
     status, out, err = python_uses.program("""if True:
         import sys, warnings
         warnings.simplefilter("error")
         import tenure
         assert not {"ctypes", "tenure.node"} & set(sys.modules)
-        import tenure.node, tenure.sim, tenure_keys, tenure_node, tenure_sim
-        assert tenure_node is tenure.node and tenure_sim is tenure.sim
-        for name in set(tenure_keys.__all__) - {"Keys"}:
-            assert getattr(tenure_keys, name) is getattr(tenure, name), name
+        import tenure.node, tenure.sim
         print(tenure.__version__)""")
     assert status == 0 and out.strip() in cluster.run([cluster.TENURE, "--version"])[1], err
-    assert pickle.loads(b"ctenure_keys\nPair\n.") is tenure.Pair
     assert b"tenure._" not in pickle.dumps([tenure.Put("a", ""), tenure.LockLost("lost", "")])
 
 
@@ -86,7 +80,6 @@ def a_former_holders_worker_gets_no_grant(name, endpoints):
     assert type(worker.submit(refusal, client.put, name, "", guard=former).result()) is \
         tenure.LockLost
     assert client.get(name) is None
-    assert worker.submit(tenure_keys.Keys(client).guard, lock).result().token == lock.token
 
 
 def the_grant_is_chosen_when_the_call_begins(name, endpoints):
@@ -157,7 +150,7 @@ def locks_and_watches_outlive_their_client(name, endpoints):
 def main():
     server = cluster.Cluster(1, scratch=SCRATCH)
     python_uses.run(suite, [
-        the_old_modules_have_the_same_classes, the_holder_writes_with_its_lock,
+        the_package_has_its_names, the_holder_writes_with_its_lock,
         a_former_holders_worker_gets_no_grant, the_grant_is_chosen_when_the_call_begins,
         a_prefix_is_deleted, a_wrong_prefix_deletes_nothing,
         locks_and_watches_outlive_their_client],

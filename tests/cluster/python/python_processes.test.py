@@ -23,8 +23,6 @@ from balancer import Balancer  # noqa: E402
 from cluster import PATIENCE, wait_for  # noqa: E402
 from python_uses import Call, failure_of, fork, status_of, tenure, without_hooks  # noqa: E402
 
-import tenure_keys  # noqa: E402
-
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-processes-"))
 FILES = {"ca": SCRATCH / "ca.pem", "certificate": SCRATCH / "client.pem",
          "key": SCRATCH / "client.key"}
@@ -37,12 +35,13 @@ def client_at(port, files):
 
 def use_all_calls(name, client):
     """The value fills the buffers of the socket."""
-    keys, value = tenure_keys.Keys(client), os.urandom(1 << 20)
-    with client.lock(name + "-plain"), client.durable_lock(name) as lock, keys.watch(name) as watch:
-        while watch.next(PATIENCE).kind is not tenure_keys.LIST_END:
+    value = os.urandom(1 << 20)
+    with client.lock(name + "-plain"), client.durable_lock(name) as lock, \
+            client.watch(name) as watch:
+        while watch.next(PATIENCE).kind is not tenure.LIST_END:
             pass
-        keys.put(name, value, guard=keys.guard(lock))
-        assert watch.next(PATIENCE).value == keys.get(name).value == value
+        client.put(name, value, guard=client.guard(lock))
+        assert watch.next(PATIENCE).value == client.get(name).value == value
 
 
 class Survivor:
@@ -77,7 +76,7 @@ class Survivor:
 
 def a_child_makes_its_own_connection(name, port, files):
     balancer = Balancer([port])
-    keys = tenure_keys.Keys(client_at(balancer.endpoint.rpartition(":")[2], files))
+    keys = client_at(balancer.endpoint.rpartition(":")[2], files)
     keys.put(name, "")
     assert status_of(fork(keys.get, name)) == 0 and len(balancer.ends) == 2 * 2
     assert keys.get(name) and len(balancer.ends) == 2 * 2
@@ -124,7 +123,7 @@ def a_wait_ends_in_the_child(name, port, files):
 
 
 def a_watch_ends_in_the_child(name, port, files):
-    keys = tenure_keys.Keys(client_at(port, files))
+    keys = client_at(port, files)
     revision = keys.put(name, "")
     survivor = Survivor(socket.socket, "setsockopt")
     with keys.watch(name, revision=revision) as watch:
@@ -135,7 +134,7 @@ def a_write_is_not_repeated_by_the_child(name, port, files):
     client = client_at(port, files)
     for _ in ("without a session", "with one"):
         survivor = Survivor(client, "_send")
-        call = Call(failure_of, tenure_keys.Keys(client).put, name, "")
+        call = Call(failure_of, client.put, name, "")
         assert survivor.status() == 0 and call.failure() is None
 
 
@@ -160,7 +159,7 @@ def a_refused_probe_does_not_stop_a_write(name, port, _):
     """A member refuses this Host for all but a POST to /v3/."""
     look_up = socket.getaddrinfo
     socket.getaddrinfo = lambda _, *more, **options: look_up("127.0.0.1", *more, **options)
-    keys = tenure_keys.Keys(tenure.Client(f"store.example:{port}", timeout=PATIENCE))
+    keys = tenure.Client(f"store.example:{port}", timeout=PATIENCE)
     assert keys.put(name, "") == keys.get(name).revision
 
 

@@ -28,7 +28,7 @@ if os.environ.get("LD_LIBRARY_PATH") != LIBRARIES:  # it is read when a process 
               {**os.environ, "LD_LIBRARY_PATH": LIBRARIES})
 
 import tenure  # noqa: E402
-import tenure_node  # noqa: E402
+import tenure.node  # noqa: E402
 from machines import Balance, Counts, CountsInFile  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-proposals-"))
@@ -46,7 +46,7 @@ def raised(function, *arguments, **options):
 
 
 def open_node(name, table="leader=500ms", **flags):
-    return tenure_node.Node(name=name, data_dir=SCRATCH / name, table=table, **flags)
+    return tenure.node.Node(name=name, data_dir=SCRATCH / name, table=table, **flags)
 
 
 def prepared_values(node):
@@ -132,7 +132,7 @@ def exceptions_of_other_methods(node):
     group.propose(b"a", PATIENCE)
     check("covered", group.checkpoint, 2)
     group.backup(path, PATIENCE)
-    tenure_node.restore_backups([path], SCRATCH / "faults", name="faults")
+    tenure.node.restore_backups([path], SCRATCH / "faults", name="faults")
     with open_node("faults") as restored:
         machine = CountsInFile(tempfile.mkdtemp(dir=SCRATCH))
         check("load_files", restored.group, machine, 21)
@@ -147,7 +147,7 @@ def calls_whose_time_is_over(node):
 
     async def overload():
         busy = [asyncio.create_task(group.propose_async(b"early", PATIENCE))
-                for _ in range(tenure_node._ASYNC_THREADS)]
+                for _ in range(tenure.node._ASYNC_THREADS)]
         late = asyncio.gather(group.propose_async(b"late", 0.2), group.read_async(list, 0.2),
                               return_exceptions=True)
         await asyncio.wait([late], timeout=PATIENCE / 2)
@@ -220,13 +220,13 @@ def options_of_proposals():
     suite.check("an_old_or_unknown_one_is_refused", got == ["TN_ERROR_EVICTED"] * 2, got)
     got = [outcome(group, b"bad", client=client, sequence=3) for group in (a, a, b)]
     suite.check("a_repetition_learns_of_a_bad_result", got == ["bad_result"] * 3, got)
-    with unittest.mock.patch.object(tenure_node, "_CHOSEN_IDS_LEVEL", 1 << 30):
+    with unittest.mock.patch.object(a._proposer, "propose", a._proposer._call):
         error = raised(a.propose, b"bad", PATIENCE)
     suite.check("so_does_a_proposal_without_an_id", "of type int" in str(error), error)
     got = [raised(a.propose, b"y", **options) for options in (
         {"client": client}, {"sequence": 1}, {"client": 0, "sequence": 0}, {"leader_version": -1},
         {"client": client, "sequence": 1 << 64}, {"client": "x", "sequence": 1},
-        {"client": tenure_node._OWN_IDS, "sequence": 1})]
+        {"client": tenure.node._OWN_IDS, "sequence": 1})]
     suite.check("wrong_options_are_refused", all(isinstance(e, ValueError) for e in got), got)
 
     old, new = wait_for(lambda: (a, b) if a.leader_version() else b.leader_version() and (b, a))
@@ -274,16 +274,16 @@ def backups(node):
     suite.check("a_wrong_path_is_named", "missing" in str(error), error)
     files = pathlib.Path(tempfile.mkdtemp(dir=SCRATCH))
     (files / "counts.json").write_text('[1, {"saved": 41}]')
-    tenure_node.backup_from_files(paths[1], files, covered=1, number=6)
-    tenure_node.restore_backups(paths, SCRATCH / "new", name="new", cluster="copy")
+    tenure.node.backup_from_files(paths[1], files, covered=1, number=6)
+    tenure.node.restore_backups(paths, SCRATCH / "new", name="new", cluster="copy")
     with open_node("new", cluster="copy") as new:
         groups = [new.group(CountsInFile(tempfile.mkdtemp(dir=SCRATCH)), n) for n in (5, 6)]
         results = [one.propose(b"saved", PATIENCE) for one in groups]
     suite.check("a_new_cluster_begins_with_both", results == [b"2", b"42"], results)
-    error = raised(tenure_node.restore_backups, paths, SCRATCH / "new")
+    error = raised(tenure.node.restore_backups, paths, SCRATCH / "new")
     suite.check("a_member_is_not_overwritten", error.code == "TN_ERROR_NOT_EMPTY", error)
-    errors = (raised(tenure_node.restore_backups, str(paths[0]), SCRATCH / "other"),
-              raised(tenure_node.backup_from_files, paths[1], files, covered=1 << 64))
+    errors = (raised(tenure.node.restore_backups, str(paths[0]), SCRATCH / "other"),
+              raised(tenure.node.backup_from_files, paths[1], files, covered=1 << 64))
     suite.check("wrong_arguments_are_refused",
                 list(map(type, errors)) == [TypeError, ValueError], errors)
 
@@ -300,8 +300,8 @@ def options_of_the_server():
 
 
 FILL_THE_DISK = """
-import sys, types, tenure, tenure_node
-with tenure_node.Node(data_dir=sys.argv[1] + "/data", table="leader=500ms") as node:
+import sys, types, tenure, tenure.node
+with tenure.node.Node(data_dir=sys.argv[1] + "/data", table="leader=500ms") as node:
     group = node.group(types.SimpleNamespace(execute=lambda value: None))
     group.propose(b"", 60)
     with open(sys.argv[1] + "/other", "wb", buffering=0) as other:

@@ -17,14 +17,14 @@ from cluster import PATIENCE, wait_for  # noqa: E402
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-restore-"))
 PEERS = ",".join(f"{name}=127.0.0.1:{port}" for name, port in zip("abc", cluster.free_ports(3)))
 MEMBER = """
-import sys, tenure_node
+import sys, tenure.node
 class Last:
     value = b""
     def execute(self, value): self.value = value
     def save(self): return self.value
     def load(self, state): self.value = state
 name, peers, wait, patience = *sys.argv[1:3], *map(float, sys.argv[3:])
-with tenure_node.Node(name=name, peers=peers, table="leader=500ms", admission_wait=wait) as node:
+with tenure.node.Node(name=name, peers=peers, table="leader=500ms", admission_wait=wait) as node:
     group = node.group(last := Last())
     for line in sys.stdin:
         print(eval(line), flush=True)
@@ -71,7 +71,7 @@ def move_aside(name):
 def main():
     a, b, c = map(start, "abc")
     call(a, "group.propose(b'saved', patience), group.backup('backup', patience)")
-    call(a, "tenure_node.restore_backups(['backup'], 'restored', name='a')")
+    call(a, "tenure.node.restore_backups(['backup'], 'restored', name='a')")
     for member in b, c:
         call(member, "group.propose(b'later', patience)")
     stop(a, b, c)

@@ -3,6 +3,8 @@
 without TLS. support/served.py is the application. Arguments select the servers whose names contain
 one of them."""
 # packages: python-servers
+# quiet
+import base64
 import concurrent.futures
 import contextlib
 import json
@@ -174,12 +176,20 @@ def plain_waiters(name):
         return json.load(response).get("waiting", 0)
 
 
+def count_keys(prefix):
+    """A list of hundreds of keys, fifty times a second, would be most of the member's load."""
+    first, end = (base64.b64encode(f"{prefix}{last}".encode()).decode() for last in "/0")
+    body = json.dumps({"key": first, "range_end": end, "count_only": True}).encode()
+    with http.open(f"http://{PLAIN}/v3/kv/range", body, timeout=PATIENCE) as response:
+        return int(json.load(response).get("count", 0))
+
+
 def answers_and_ends_with_200_watches_and_200_waiting_locks(server, name):
     def counts():
         return {"plain": plain_waiters(f"{name}.plain"),
-                "durable": len(client.list(f"{name}/")) - 1,
-                "first": len(client.list(f"{name}.first/")),
-                "second": len(client.list(f"{name}.second/"))}
+                "durable": count_keys(name) - 1,
+                "first": count_keys(f"{name}.first"),
+                "second": count_keys(f"{name}.second")}
 
     def await_counts(**wanted):
         wait_for(lambda: counts() == wanted)

@@ -52,7 +52,7 @@ def a_lost_answer_is_fetched_again(name, store):
             script(proxy, action)
             keys = keys_at(proxy.endpoint, *others)
             revision = keys.put(name, "", if_revision=MISSING)  # a second execution would fail
-            assert store.keys.get(name).revision == revision, action
+            assert store.client.get(name).revision == revision, action
             assert len(copies_at(proxy)) == (1 if others else 2), action
             script(proxy, action)
             assert keys_at(proxy.endpoint, *others).delete(name) is True, action
@@ -65,7 +65,7 @@ def doubt_lasts_through_refusals_rounds_and_logins(name, store):
     old_token = Answer(401, {"code": 16, "message": "etcdserver: invalid auth token"})
     script(proxy, no_leader, old_token, NoAnswer(0, "", True), no_leader, NO_PATH, old_token)
     keys.put(name, "")
-    assert [number for _, number in copies_at(proxy)] == [1, 2, 3, 3, 3, 3, 3]
+    assert len(copies_at(proxy)) == 7 and len(set(copies_at(proxy))) == 1
     assert proxy.count("/v3/auth/authenticate") == 3 and version_of(name, store) == 1
     for last in (Answer(403, {"code": 7, "message": "etcdserver: permission denied"}),
                  Answer(412, {"code": 9, "message": "etcdserver: the session has ended"})):
@@ -89,6 +89,52 @@ def a_write_without_doubt_falls_back(name, store):
         assert version_of(name, store) == number + 1
     script(proxy, Answer(404, {"code": 5, "message": "etcdserver: requested lease not found"}))
     assert failure_of(keys.put, name, "").code == "not_found" and not proxy.count("/v3/kv/txn")
+
+
+def a_refused_write_is_never_plain(name, store):
+    proxy = Proxy(store.hosts[0])
+    keys = keys_at(proxy.endpoint)
+    hidden = Answer(503, {"code": 14, "message": "etcdserver: no leader"}, passes_on=True)
+    script(proxy, hidden, NO_PATH)
+    keys.put(name, "")
+    assert len(set(copies_at(proxy))) == version_of(name, store) == 1
+    script(proxy, hidden, Answer(412, {"code": 9, "message": "etcdserver: the session has ended"}))
+    assert failure_of(keys.put, name, "").code == "timeout"
+    assert len(copies_at(proxy)) == 2 and proxy.count("/v3/kv/txn") == 0
+
+
+def a_refusal_of_a_proxy_ends_the_write(name, store):
+    proxy = Proxy(store.hosts[0])
+    keys = keys_at(proxy.endpoint)
+    for status, code in ((413, "too_large"), (403, "forbidden")):
+        script(proxy, Answer(status, "<html>"))
+        assert failure_of(keys.put, name, "").code == code and len(copies_at(proxy)) == 1
+    script(proxy, NoAnswer(0, "", True), Answer(413, "<html>"))
+    assert type(failure_of(keys.put, name, "")) is tenure.OutcomeUnknown
+    script(proxy, *[Answer(status, "<html>") for status in (408, 429)])
+    keys.put(name, "")
+    assert len(copies_at(proxy)) == 3 and version_of(name, store) == 2
+
+
+def a_put_in_doubt_gets_another_lease_if_its_own_was_not_found(name, store):
+    proxy = Proxy(store.hosts[0])
+    script(proxy, Answer(502, "<html>"),
+           Answer(404, {"code": 5, "message": "etcdserver: requested lease not found"}))
+    keys_at(proxy.endpoint).put(name, "", ttl=600)
+    first, second, third = copies_at(proxy)
+    assert first == second < third and proxy.count("/v3/lease/grant") == 2
+    assert version_of(name, store) == 1
+
+
+def resumed_copies_of_a_client_get_their_own_results(name, store):
+    client = tenure.Client(store.hosts[0], timeout=PATIENCE)
+    client.put(name, "")
+    idle = tenure._writes._idle()[client._endpoints]
+    snapshot = pickle.dumps(idle._writers)
+    for _ in range(8):
+        idle._writers = pickle.loads(snapshot)
+        client.put(name, "")
+    assert version_of(name, store) == 9
 
 
 def a_first_copy_has_a_share_and_a_later_one_the_rest(name, store):
@@ -123,7 +169,9 @@ def each_call_has_a_session_of_its_own(name, store):
     proxy = Proxy(store.hosts[0])
     client = tenure.Client(proxy.endpoint, timeout=PATIENCE)
     put_many()
-    assert [number for _, number in copies_at(proxy)] == list(range(1, 11))
+    numbers = [0] + [number for _, number in copies_at(proxy)]
+    gaps = {later - earlier for earlier, later in zip(numbers, numbers[1:])}
+    assert len(gaps) > 1 and 1 <= min(gaps) and max(gaps) <= 2**32, numbers
     pickle.loads(pickle.dumps(client)).put(name, "")
     for child in (forks_without_hooks, has_the_id_of_its_parent):
         assert status_of(fork(child)) == 0
@@ -141,7 +189,7 @@ def an_interrupted_write_lends_no_result_to_the_next(name, store):
         return await client.put(name, "second")
 
     def is_executed():
-        pair = store.keys.get(name)
+        pair = store.client.get(name)
         return pair is not None and pair.text == "first"
 
     def withhold_the_first_answer(request):
@@ -153,15 +201,18 @@ def an_interrupted_write_lends_no_result_to_the_next(name, store):
     keys = keys_at(proxy.endpoint)
     assert ends_by_ctrl_c(lambda: keys.put(name, "first"), is_executed)
     revision = keys.put(name, "second")
-    assert store.keys.get(name) == (name, b"second", revision)
+    assert store.client.get(name) == (name, b"second", revision)
     proxy.requests.clear()
     revision = asyncio.run(cancel(tenure.aio.Client(proxy.endpoint, timeout=PATIENCE)))
-    assert store.keys.get(name) == (name, b"second", revision) and version_of(name, store) == 4
+    assert store.client.get(name) == (name, b"second", revision) and version_of(name, store) == 4
 
 
 USES = [
     a_lost_answer_is_fetched_again, doubt_lasts_through_refusals_rounds_and_logins,
     a_write_without_doubt_falls_back, a_first_copy_has_a_share_and_a_later_one_the_rest,
+    a_refused_write_is_never_plain, a_refusal_of_a_proxy_ends_the_write,
+    a_put_in_doubt_gets_another_lease_if_its_own_was_not_found,
+    resumed_copies_of_a_client_get_their_own_results,
     each_call_has_a_session_of_its_own, an_interrupted_write_lends_no_result_to_the_next]
 
 

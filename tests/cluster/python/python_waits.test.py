@@ -144,6 +144,10 @@ def a_waiter_needs_no_second_connection(name):
 
 def a_plain_lock_and_a_leader_wait_for_a_durable_lock(name):
     """The data below the name would block a client that stays in the queue."""
+    def take_once(lock):
+        with lock:
+            pass
+
     with members_of(name, 1, "--election-timeout", "3000") as members:
         client, warnings = tenure.Client(members.endpoints), Warnings()
         with client.durable_lock(name):
@@ -151,22 +155,10 @@ def a_plain_lock_and_a_leader_wait_for_a_durable_lock(name):
             assert cluster.run(put)[0] == 0
             assert isinstance(Call(client.lead(name, wait=0).acquire).failure(), tenure.LockTaken)
             warnings.threads.clear()
-            calls = [Call(take(name).acquire) for take in (client.lock, client.lead)]
+            calls = [Call(take_once, take(name)) for take in (client.lock, client.lead)]
             assert wait_for(lambda: len(warnings.threads) == len(calls))
             assert all(call.is_alive() for call in calls)
         expect_success(calls)
-
-
-def a_plain_waiter_takes_its_turn_during_the_restart_wait(name):
-    """Only durable locks are granted in that time."""
-    with starting_members(name, 1, "600s") as members:
-        client = tenure.Client(members.endpoints)
-        with client.durable_lock(name, shared=True):
-            writer = Call(client.lock(name, label="writer").acquire)
-            who = [cluster.TENURE, "who", "--durable", name, "--endpoints", members.endpoints]
-            assert wait_for(lambda: "writer" in cluster.run(who)[1])
-        error = failure_of(client.durable_lock(name, shared=True, wait=2).acquire)
-        assert isinstance(error, tenure.LockTaken) and writer.is_alive(), error
 
 
 def main():
@@ -174,7 +166,6 @@ def main():
                             a_wait_outlasts_a_member_that_is_replaced,
                             a_holder_keeps_its_lock_when_no_connection_is_left,
                             a_plain_lock_and_a_leader_wait_for_a_durable_lock,
-                            a_plain_waiter_takes_its_turn_during_the_restart_wait,
                             a_waiter_needs_no_second_connection], "wait")
 
 

@@ -6,6 +6,7 @@ CLOCK_BOOTTIME, the one that the programs count by.
 import atexit
 import fcntl
 import functools
+import http.client
 import itertools
 import json
 import os
@@ -152,6 +153,17 @@ def last_object(text):
     lines = text.strip().splitlines()
     value = json.loads(lines[-1]) if lines else None
     return value if isinstance(value, dict) else {}
+
+
+def acquire(endpoint, name, **fields):
+    """Takes a plain lock that needs no renewal for an hour, and returns the member's answer."""
+    connection = http.client.HTTPConnection(endpoint, timeout=PATIENCE)
+    request = {"name": name, "ttl_ms": 3600000, "wait_ms": 20000, **fields}
+    connection.request("POST", "/v1/acquire", json.dumps(request))
+    grant = json.load(connection.getresponse())
+    connection.close()
+    assert "holding" in grant, grant
+    return grant
 
 
 def compare_stores(endpoint, *flags):

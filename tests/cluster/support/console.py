@@ -2,6 +2,7 @@
 that waits for the page."""
 import base64
 import json
+import os
 import re
 import urllib.error
 import urllib.request
@@ -12,6 +13,19 @@ import cluster
 
 def encoded(text):
     return base64.b64encode(text if isinstance(text, bytes) else text.encode()).decode()
+
+
+def start_nginx(folder, locations):
+    """With nginx's defaults: another Host, and buffering. Returns its URL."""
+    port = cluster.free_ports(1)[0]
+    folders = "".join(f"{name}_temp_path {folder};"
+                      for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+    (folder / "nginx.conf").write_text(f"""
+        daemon off; master_process off; pid {folder}/nginx.pid; events {{}}
+        http {{ access_log off; {folders} server {{ listen 127.0.0.1:{port}; {locations} }} }}""")
+    cluster.start(["nginx", "-e", folder / "nginx.log", "-c", folder / "nginx.conf"])
+    cluster.wait_for((folder / "nginx.pid").exists)
+    return f"http://127.0.0.1:{port}"
 
 
 class Member:
@@ -78,10 +92,17 @@ class Console(browser.Browser):
         self.value(f"location.hash = {json.dumps(address)}")
         self.settle()
 
-    def shows(self, selector, pattern):
+    def shows(self, selector, pattern, seconds=cluster.PATIENCE):
         """Waits until the element's text matches the pattern, in which . also matches newlines."""
         find = f"document.querySelector({json.dumps(selector)})?.innerText ?? ''"
-        return cluster.wait_for(lambda: re.search(pattern, self.value(find), re.DOTALL))
+        return cluster.wait_for(lambda: re.search(pattern, self.value(find), re.DOTALL), seconds)
+
+    def pictures(self, name, selector="#verdict"):
+        """With PICTURES=FOLDER in the environment, saves the part around an element there."""
+        for width, scheme in ((360, "dark"), (1280, "light")) if "PICTURES" in os.environ else ():
+            self.pretend(width, scheme)
+            self.value(f"document.querySelector('{selector}')?.scrollIntoView({{block: 'center'}})")
+            self.picture(f"{os.environ['PICTURES']}/{name}-{width}.png")
 
     def follow(self, text, within="main"):
         """Follows a link by keyboard. Returns False if no link has this text."""

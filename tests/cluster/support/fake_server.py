@@ -17,7 +17,8 @@ class FakeServer:
     Before all that, each request takes a status and an answer from `refusals`, while they last."""
 
     def __init__(self, session, renew=None, health=(200, "ok"), tls=None, other=None, page=None,
-                 refusals=()):
+                 refusals=(), unknown_paths=()):
+        self.unknown_paths = unknown_paths  # a GET of these gets the status 404
         self.refusals = iter(refusals)
         self.page = page or {"name": "x", "table": "names", "state": "free"}
         self.other = other or (200, {"released": True})
@@ -76,6 +77,8 @@ class FakeServer:
                     self.answer(*refusal)
                 elif self.path.startswith("/readyz"):
                     self.answer(*fake.health)
+                elif self.path.partition("?")[0] in fake.unknown_paths:
+                    self.answer(404, {"error": "not_found", "message": "no such path"})
                 else:
                     self.answer(200, fake.page)
 

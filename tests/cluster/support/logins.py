@@ -179,6 +179,14 @@ def add_users(caller):
     caller.must("auth/user/grant", user="ann", role="app")
 
 
+def add_user(caller, name, **permission):
+    """A user with a role of the same name, which has one permission."""
+    caller.must("auth/user/add", name=name, password=PASSWORD)
+    caller.must("auth/role/add", name=name)
+    caller.must("auth/role/grant", name=name, perm=permission)
+    caller.must("auth/user/grant", user=name, role=name)
+
+
 def start_member(folder, *flags):
     """A cluster of one member, and its client port."""
     folder.mkdir()

@@ -1,10 +1,10 @@
-"""Machines for the tests of tenure_node: sound ones, and some with a planted fault."""
+"""Machines for the tests of tenure.node: sound ones, and some with a planted fault."""
 import json
 import os
 import pathlib
 import time
 
-import tenure_node
+import tenure.node
 
 
 def draw(random):
@@ -50,7 +50,7 @@ class CountsInFile:
         if self.rollbacks:
             self.rollbacks -= 1
             self.read()
-            raise tenure_node.RolledBack
+            raise tenure.node.RolledBack
         self.path.with_suffix(".next").write_text(json.dumps([slot, self.counts]))
         self.path.with_suffix(".next").replace(self.path)
         self.slot = slot

@@ -11,8 +11,6 @@ from cluster import PATIENCE
 from gateway import Answer, CutAfter
 from python_uses import interrupt, is_interrupted, signal_when, tenure
 
-import tenure_keys
-
 OPEN, COPY = "/v3/session/open", "/v3/session/txn"
 
 
@@ -21,7 +19,7 @@ def encoded(text):
 
 
 def keys_at(*endpoints, timeout=PATIENCE, **options):
-    return tenure_keys.Keys(tenure.Client(",".join(endpoints), timeout=timeout, **options))
+    return tenure.Client(",".join(endpoints), timeout=timeout, **options)
 
 
 class Store(etcd_servers.Store):
@@ -34,14 +32,13 @@ class Store(etcd_servers.Store):
     def connect(self):
         """In the process of a test."""
         self.client = tenure.Client(",".join(self.hosts), timeout=PATIENCE)
-        self.keys = tenure_keys.Keys(self.client)
 
     def post(self, path, **body):
         return self.client._endpoints.ask(lambda server: server.call(
             PATIENCE, lambda connection: self.client._post(connection, f"/v3/{path}", body)[0]))
 
     def compact(self):
-        self.post("kv/compaction", revision=self.keys.put("compacted", ""), physical=True)
+        self.post("kv/compaction", revision=self.client.put("compacted", ""), physical=True)
 
     def follower(self):
         """The index of a member whose failure needs no election."""

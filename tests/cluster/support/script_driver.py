@@ -10,7 +10,6 @@ from cluster import SOURCE, TENURE
 
 sys.path.insert(0, str(SOURCE / "python"))
 import tenure  # noqa: E402
-import tenure_keys  # noqa: E402
 
 TTL = 8
 locks, guards, watches = {}, {}, {}  # by the id of their command
@@ -132,27 +131,26 @@ class Warnings(logging.Handler):
 class Python:
     def __init__(self):
         self.client = tenure.Client.from_environment()
-        self.keys = tenure_keys.Keys(self.client)
         logging.getLogger("tenure").handlers = [Warnings()]
 
     def get(self, _number, key, seconds):
-        pair = self.keys.get(key, timeout=float(seconds))
+        pair = self.client.get(key, timeout=float(seconds))
         return ("failed", "there is no such key") if pair is None else ("ok", pair.text)
 
     def put(self, _number, key, value, seconds):
-        self.keys.put(key, value, timeout=float(seconds))
+        self.client.put(key, value, timeout=float(seconds))
         return "ok", ""
 
     def write(self, _number, seconds, lock, *changes):
-        writes = [tenure_keys.Delete(key) if action == "del" else
-                  tenure_keys.Put(key, value, tenure_keys.MISSING if action == "create" else None,
-                                  ends_with_guard=action == "bind")
+        writes = [tenure.Delete(key) if action == "del" else
+                  tenure.Put(key, value, tenure.MISSING if action == "create" else None,
+                             ends_with_guard=action == "bind")
                   for action, key, value in (change.split(":") for change in changes)]
-        self.keys.write(writes, guards.get(lock), timeout=float(seconds))
+        self.client.write(writes, guards.get(lock), timeout=float(seconds))
         return "ok", ""
 
     def list(self, _number, prefix, seconds):
-        return "ok", "".join(pair.text for pair in self.keys.list(prefix, timeout=float(seconds)))
+        return "ok", "".join(pair.text for pair in self.client.list(prefix, timeout=float(seconds)))
 
     def who(self, _number, name, _seconds, _kinds):
         """It has no time limit of its own."""
@@ -165,7 +163,7 @@ class Python:
                 self.client.lock(name, **options))
         lock.acquire()
         locks[number] = lock
-        guards[number] = self.keys.guard(lock) if kind == "durable" else None
+        guards[number] = self.client.guard(lock) if kind == "durable" else None
         return "ok", ""
 
     def unlock(self, _number, number):
@@ -175,14 +173,14 @@ class Python:
         return "ok", ""
 
     def watch(self, number, prefix, revision):
-        outcomes = {tenure_keys.PUT: "put", tenure_keys.DELETE: "delete",
-                    tenure_keys.LIST_BEGIN: "list", tenure_keys.LIST_END: "listed"}
-        watch = watches[number] = self.keys.watch(prefix, prefix=True, revision=int(revision))
+        outcomes = {tenure.PUT: "put", tenure.DELETE: "delete",
+                    tenure.LIST_BEGIN: "list", tenure.LIST_END: "listed"}
+        watch = watches[number] = self.client.watch(prefix, prefix=True, revision=int(revision))
         while True:
             try:
                 event = next(watch)
                 reply(number, outcomes[event.kind], event.text)
-            except tenure_keys.Compacted as error:
+            except tenure.Compacted as error:
                 reply(number, "gap", error)
 
     def touch(self, _number, watch):
@@ -206,7 +204,7 @@ def run(driver, number, command, *words):
         result = getattr(driver, command)(number, *words)
     except tenure.Error as error:
         outcomes = {tenure.LockTaken: "taken", tenure.LockLost: "lost",
-                    tenure_keys.Conflict: "conflict", tenure_keys.OutcomeUnknown: "unknown"}
+                    tenure.Conflict: "conflict", tenure.OutcomeUnknown: "unknown"}
         result = outcomes.get(type(error), "failed"), error
     if result is not None:
         reply(number, *result)

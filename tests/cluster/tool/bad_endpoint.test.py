@@ -143,7 +143,13 @@ bad() {{ TENURE_ENDPOINTS=$BAD tenure "$@"; }}
 sound() {{ TENURE_ENDPOINTS={SOUND} tenure "$@"; }}
 first() {{ head -n 1 | cut -d ' ' -f 1; }}
 revision() {{ sound get / --prefix --json | grep -o '"revision":"[0-9]*' | cut -d '"' -f 4; }}
-hold() {{ sound lock --detach --ttl 60s --label holder $K | first; }}
+hold() {{
+    PYTHONPATH={shlex.quote(str(pathlib.Path(cluster.__file__).parent))} \\
+        {shlex.quote(sys.executable)} -B -c "
+import cluster
+grant = cluster.acquire('{machines["a"].address}:2379', '$K', label='holder', ttl_ms=60000)
+print(grant['holding'])"
+}}
 python_lock() {{
     PYTHONPATH={shlex.quote(str(cluster.SOURCE / "python"))} {shlex.quote(sys.executable)} -B -c "
 import tenure
@@ -238,9 +244,11 @@ def check_refusal(name, cause, expected=(503, "etcdserver: no leader")):
 
 
 def check_stale_backup(name):
-    status, out, said = cluster.run([TENURE, "backup", str(SCRATCH / "stale.backup"), "--json",
-                                     "--endpoints", url(name)])
-    suite.check("a backup without a quorum is saved, with a warning",
+    command = [TENURE, "backup", str(SCRATCH / "stale.backup"), "--json", "--endpoints", url(name)]
+    status, out, said = cluster.run(command)
+    suite.check("a backup without a quorum fails", status != 0 and "--serializable" in out, said)
+    status, out, said = cluster.run([*command, "--serializable"])
+    suite.check("with --serializable it is saved, with a warning",
                 status == 0 and "may lack the latest writes" in said and
                 cluster.last_object(out).get("may_be_stale") is True, out + said)
 

@@ -53,11 +53,11 @@ def run_into(output, command, action=signal.SIG_IGN):
 def check_failed_output():
     assert cluster.wait_for(lambda: tool("put", "small", "1")[0] == 0)
     assert tool("put", "large", "x" * 20000)[0] == 0  # more than the buffer of stdio
-    assert tool("lock", "--detach", "--ttl", "10m", "job")[0] == 0
+    cluster.acquire(MEMBER.endpoints, "job")
     lease = tool("lease", "grant", "10m")[1]
     for command in ["watch --list small", "watch --list --json small", "watch --rev 1 small",
                     "watch --rev 1 large", "top", "top --json", "locks --watch job",
-                    "watch --prefix=job --json",  # the former name of locks --watch
+                    "locks --watch --prefix job --json",
                     f"lease keep-alive --json {lease}"]:
         name = command.removesuffix(f" {lease}")
         got = [run_into(output(), command, action) for output in (closed_pipe, closed_socket)

@@ -420,7 +420,7 @@ def main():
     stores[0].expect("a_single_member_goes_on_leading", ["leader", "drop"], 1,
                      err="the store keeps its leader: no other member votes")
     for store in stores:
-        store.run("del", "", "--prefix")
+        store.run("del", "", "--prefix", "--yes")
         for test in (keys, binary_values, transactions, leases, watches, locks, members, measures,
                      broken_connections, compaction, users):
             test(store)

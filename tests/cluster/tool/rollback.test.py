@@ -16,6 +16,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "house"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
@@ -72,9 +73,10 @@ class Server(single_store.Store):
 
 
 @contextlib.contextmanager
-def intercepted(server, after_transaction):
+def intercepted(server, after_transaction=None, drops_progress=False):
     """An endpoint that forwards to the server. It drops the answer to a transaction if
-    after_transaction(number) is true."""
+    after_transaction(number) is true. With drops_progress, the tool learns the server's version,
+    and its progress request is lost."""
     numbers = iter(range(1, 10**6))
 
     class Handler(http.server.BaseHTTPRequestHandler):
@@ -85,11 +87,20 @@ def intercepted(server, after_transaction):
                 while self.connection not in select.select([upstream, self.connection], [], [])[0]:
                     self.wfile.write(upstream.recv(1 << 16))
 
+        def do_GET(self):
+            if not drops_progress:
+                self.send_error(501)
+                return
+            with urllib.request.urlopen(f"http://{server.endpoint}{self.path}", timeout=60) as got:
+                self.send_response(200)
+                self.end_headers()
+                self.wfile.write(got.read())
+
         def do_POST(self):
             body = self.rfile.read(int(self.headers["Content-Length"]))
             if self.path.endswith("watch"):
                 with contextlib.suppress(ConnectionError):  # the tool ends a watch by leaving
-                    self.relay_watch(body)
+                    self.relay_watch(body.splitlines()[0] if drops_progress else body)
                 return
             answer = server.post(self.path, json.loads(body))
             if not (self.path.endswith("txn") and after_transaction(next(numbers))):
@@ -154,6 +165,10 @@ def undoing(server):
     server.check("history_ends_without_a_recent_change", status == 0
                  and out.startswith(f"{target}\tput\t/kept\tv\n")
                  and ("quiet" in out) == (server.name == "etcd"), out)
+    if server.name != "etcd":
+        with intercepted(server, drops_progress=True) as endpoint:
+            status, _, err = single_store.tenure("history", "/kept", "--endpoints", endpoint)
+        server.check("an_unconfirmed_history_fails", status == 124 and "not confirmed" in err, err)
 
 
 def interruptions(server):

@@ -177,8 +177,8 @@ def a_deletion_spares_the_lock(server):
                "Delete a narrower one, or give the lock a name outside it")
     for name, prefix in (("a_parent", "/tidy/"), ("the_name", "/tidy/job"),
                          ("the_queue", "/tidy/job/"), ("the_whole_key", key), ("all_keys", "")):
-        server.expect(f"{name}_is_refused_as_a_prefix", ["del", "--guard", "--prefix", prefix], 2,
-                      err=refusal, **lock)
+        server.expect(f"{name}_is_refused_as_a_prefix",
+                      ["del", "--guard", "--yes", "--prefix", prefix], 2, err=refusal, **lock)
     server.expect("also_with_TENURE_GUARD", ["del", "--prefix", "/tidy/"], 2, err=refusal,
                   TENURE_GUARD="1", **lock)
     for name, typed in (

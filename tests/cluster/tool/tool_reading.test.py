@@ -40,7 +40,7 @@ def transactions():
                  "\nif missing a\nput a 1\n\nput b 2\n"):
         got = tool("txn", typed=text)
         suite.check(f"txn accepts {text!r}",
-                    tool("del", "--prefix", "")[1] == "2\n" and got[0] == 0, got)
+                    tool("del", "--prefix", "", "--yes")[1] == "2\n" and got[0] == 0, got)
 
 
 def tables():

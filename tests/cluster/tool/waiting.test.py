@@ -54,7 +54,7 @@ def restart_wait():
     one = new_cluster(1, "5m").start_all()
     cluster.wait_for(lambda: "clients at" in one.log(0))
     piped = start(one.endpoints, "lock job -- true", stderr=subprocess.PIPE)
-    forms = ("lock job -- true", "lock --detach job", "acquire --wait 1m job")
+    forms = ("lock job -- true", "lock --detach job")
     for command in [Command(one.endpoints, words) for words in forms]:
         command.expect("restart wait",
                        r' for "job": member n1 .*\(restart wait\). That ends within \d+ s')

@@ -23,11 +23,7 @@ void **tn__node_flags_arrays(void)
     return arrays;
 }
 
-/* The real library does not export these two, and the test needs neither. */
-void tn__node_log(const struct tn_node *node, enum tn_level level, const char *format, ...)
-{
-}
-
+/* The real library does not export this, and the test does not need it. */
 void tn__node_note_opening(struct tn_node *node, bool is_opening)
 {
 }

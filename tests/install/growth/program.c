@@ -1,7 +1,8 @@
 /* Calls each function that takes an extensible struct, for growth.test.py. Each struct ends at a
  * guard page, so the program crashes if the library reads or writes past its end.
  *
- * With INTERFACE it is a program of afc5a8d9. With LATER its structs end with a field `later`. */
+ * With INTERFACE it is a program of the last release. With LATER its structs end with a field
+ * `later`. */
 #define _DEFAULT_SOURCE
 #include <stdio.h>
 #include <stdlib.h>

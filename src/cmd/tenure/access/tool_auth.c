@@ -12,6 +12,7 @@
 #include "cmd/tenure/access/tool_auth.h"
 #include "cmd/tenure/calls/tool_store.h"
 #include "cmd/tenure/calls/tool_waiting.h"
+#include "common/base/plain.h"
 
 #define NAME_BYTES_MAX 255
 
@@ -136,9 +137,7 @@ static bool take_credentials(const struct tn__tool *tool, const char *text, bool
     } else if (!take_password(tool, is_new, credentials)) {
         return false;
     }
-    json_t *login = make_login(credentials);
-    bool is_text = login != NULL;
-    json_decref(login);
+    bool is_text = tn__is_utf8(credentials->name) && tn__is_utf8(credentials->password);
     if (!is_text) {
         tn__tool_fail(tool, TN_CMD_USAGE, "usage", "the name and the password must be UTF-8");
     }
@@ -353,9 +352,16 @@ int tn__tool_auth(struct tn__tool *tool)
 static int set_password(struct tn__tool *tool, const char *path, const char *user)
 {
     struct credentials credentials;
-    return take_credentials(tool, user, true, &credentials)
-               ? change(tool, path, make_login(&credentials))
-               : TN_CMD_USAGE;
+    if (!take_credentials(tool, user, true, &credentials)) {
+        return TN_CMD_USAGE;
+    }
+    if (credentials.password[0] == '\0') {
+        return tn__tool_fail(
+            tool, TN_CMD_USAGE, "usage",
+            "the password is empty, so any client could log in as %s. Give a password",
+            credentials.name);
+    }
+    return change(tool, path, make_login(&credentials));
 }
 
 static int delete_user(struct tn__tool *tool, const char *user)
@@ -487,6 +493,9 @@ int tn__tool_role(struct tn__tool *tool)
                                              : refuse_usage(tool);
     }
     if (count == 4 && strcmp(action, "grant") == 0) {
+        if (prefix && !tn__tool_accepts_prefix(tool, strlen(key))) {
+            return tn__tool_fail(tool, TN_CMD_USAGE, "usage", TN_TOOL_EMPTY_PREFIX);
+        }
         return grant(tool, role, tool->options.arguments[2],
                      tn__json_range(key, strlen(key), prefix));
     }

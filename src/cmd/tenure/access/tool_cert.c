@@ -265,8 +265,6 @@ static int enrol(struct client *client, bool is_moving)
         client->needs_listing = true;
         report_no_record(
             "this member has no key-value store. Its permission file gives the rights");
-    } else if (!is_root) {
-        report_no_record("that needs feature level 5");
     } else {
         report_no_record("a certificate of root can't be revoked, and only a new cluster key ends "
                          "it. For one that can, use another name and --role root");

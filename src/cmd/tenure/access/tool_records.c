@@ -8,7 +8,6 @@
 #include <string.h>
 #include <time.h>
 
-#include "common/node_base/feature_level.h"
 #include "common/base/plain.h"
 #include "cmd/tenure/access/tool_applied.h"
 #include "cmd/tenure/access/tool_rights.h"
@@ -32,35 +31,6 @@ struct tn__record_id tn__record_id_of(uint64_t id)
     return shown;
 }
 
-/* Has the cluster reached the feature level of the records? */
-static int find_level(struct tn__tool *tool, bool *is_reached)
-{
-    struct tn__call_answer answer = {0};
-    const struct tn__call_request request = {.method = "GET", .path = "/v1/status"};
-    int status = tn__tool_ensure_login(tool);
-    *is_reached = false;
-    status = status == TN_CMD_DONE ? tn__tool_request(tool, &request, &answer) : status;
-    if (status != TN_CMD_DONE || answer.status != 200) {
-        return status != TN_CMD_DONE ? status : tn__tool_refused(tool, &answer);
-    }
-    *is_reached = tn__json_number(json_object_get(answer.json, "feature_level"), "used", 0) >=
-                  TN_FEATURE_CERTIFICATES;
-    json_decref(answer.json);
-    return TN_CMD_DONE;
-}
-
-/* `reason` completes the complaint. */
-static int require_level(struct tn__tool *tool, const char *option, const char *reason)
-{
-    bool is_reached;
-    int status = find_level(tool, &is_reached);
-    return status != TN_CMD_DONE || is_reached
-               ? status
-               : tn__tool_fail(tool, TN_CMD_FAILED, "refused",
-                               "%s needs feature level %u: upgrade all members%s", option,
-                               TN_FEATURE_CERTIFICATES, reason);
-}
-
 /* ---- Issuing --------------------------------------------------------------------------------- */
 
 int tn__records_prepare(struct tn__tool *tool, struct tn__derived_terms *terms)
@@ -73,14 +43,11 @@ int tn__records_prepare(struct tn__tool *tool, struct tn__derived_terms *terms)
                              "--label must be one line of text, of at most %u bytes",
                              TN_KV_LABEL_BYTES_MAX);
     }
-    if (!tn__flag_given(&tool->options, "valid-for")) {
-        return TN_CMD_DONE;
+    if (tn__flag_given(&tool->options, "valid-for")) {
+        terms->expires_at =
+            tn__clock_calendar() + tn__flag_duration(&tool->options, "valid-for") / TN_SECOND;
     }
-    terms->expires_at =
-        tn__clock_calendar() + tn__flag_duration(&tool->options, "valid-for") / TN_SECOND;
-    return require_level(tool, "--valid-for",
-                         ". Older ones would accept the certificate for ever. A cluster with a "
-                         "--diskless member never reaches that level");
+    return TN_CMD_DONE;
 }
 
 int tn__records_find_store(struct tn__tool *tool, bool *has_store)
@@ -102,9 +69,8 @@ static json_t *decimal(uint64_t number)
 
 int tn__records_add(struct tn__tool *tool, const char *user, struct tn__derived_terms *terms)
 {
-    bool is_recorded;
-    int status = find_level(tool, &is_recorded);
-    if (status != TN_CMD_DONE || !is_recorded) {
+    int status = tn__tool_ensure_login(tool);
+    if (status != TN_CMD_DONE) {
         return status;
     }
     uint64_t id;
@@ -131,9 +97,7 @@ int tn__records_add(struct tn__tool *tool, const char *user, struct tn__derived_
 static int fetch_records(struct tn__tool *tool, json_t **response)
 {
     struct tn__call_answer answer = {0};
-    int status =
-        require_level(tool, "the list of certificates",
-                      ". A member that has no key-value store has no such list: see SECURITY.md");
+    int status = tn__tool_ensure_login(tool);
     if (status == TN_CMD_DONE) {
         status = tn__tool_ask(tool, "/v3/auth/certificate/list", json_object(), &answer);
     }

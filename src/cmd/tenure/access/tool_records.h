@@ -12,7 +12,7 @@ int tn__records_prepare(struct tn__tool *tool, struct tn__derived_terms *terms);
 /* Find out whether the cluster has a store. */
 int tn__records_find_store(struct tn__tool *tool, bool *has_store);
 
-/* Record a new certificate of the user, and set terms->id. It stays 0 below the feature level. */
+/* Record a new certificate of the user, and set terms->id. */
 int tn__records_add(struct tn__tool *tool, const char *user, struct tn__derived_terms *terms);
 
 /* --list and --revoke. `user` may be NULL. */

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/http/password_warning.h"
 #include "cmd/tenure/access/tool_auth.h"
 #include "cmd/tenure/calls/tool_output.h"
+#include "common/base/plain.h"
 #include "common/json/json_dump.h"
 #include "common/os/journal.h"
 
@@ -17,8 +17,6 @@ static void print_warning(const char *text, void *data)
     (void)data;
     tn__cmd_print(stderr, "%stenure: %s\n", tn__journal_stderr(TN_LEVEL_WARNING), text);
 }
-
-static struct tn__password_warning password_warning = {.on_warning = print_warning};
 
 bool tn__tool_open_at(struct tn__tool *tool, const char *endpoints, const char *ca,
                       const char *certificate, const char *key)
@@ -29,7 +27,6 @@ bool tn__tool_open_at(struct tn__tool *tool, const char *endpoints, const char *
     const struct tn__flags *options = &tool->options;
     tool->caller.on_warning = print_warning;
     tool->caller.timeout = tn__flag_duration(options, "timeout");
-    tool->caller.tls.password_warning = &password_warning;
     tool->caller.tls.ca_file = tn__flag_text(options, ca);
     tool->caller.tls.certificate_file = tn__flag_text(options, certificate);
     tool->caller.tls.key_file = tn__flag_text(options, key);
@@ -84,14 +81,13 @@ int tn__tool_end(const struct tn__tool *tool, int status, const char *error, con
         status = TN_CMD_FAILED;
     }
     if (tool->json) {
-        json_t *text = json_string(message);
-        if (text == NULL) { /* it is not UTF-8, as when it was cut within a character */
-            char visible[TN_CALL_MESSAGE_BYTES];
+        char visible[TN_CALL_MESSAGE_BYTES];
+        if (!tn__is_utf8(message)) { /* as when it was cut within a character */
             tn__cmd_visible(visible, sizeof(visible), message);
-            text = json_string(visible);
+            message = visible;
         }
         json_t *object =
-            json_pack("{s:s, s:o, s:i}", "error", error, "message", text, "status", status);
+            json_pack("{s:s, s:s, s:i}", "error", error, "message", message, "status", status);
         if (tool->may_be_done != NULL) {
             json_object_set_new(object, "outcome",
                                 json_string(*tool->may_be_done ? "unknown" : "not_done"));
@@ -137,7 +133,8 @@ int tn__tool_unanswered(struct tn__tool *tool, const struct tn__call_failure *fa
     const char *doubt = failure->is_once && failure->may_be_done ? ". " TN_CALL_MAY_BE_DONE : "";
     const char *advice = tn__call_timeout_advice(true);
     if (!failure->is_late) {
-        return tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s%s", failure->why, doubt);
+        const char *error = failure->final_error != TN_OK ? "refused" : "unreachable";
+        return tn__tool_fail(tool, TN_CMD_FAILED, error, "%s%s", failure->why, doubt);
     }
     bool has_cause = failure->may_be_done || failure->is_stalled;
     return tn__tool_fail(tool, TN_TOOL_TIMEOUT, "timeout", "%s%s%s", failure->why,

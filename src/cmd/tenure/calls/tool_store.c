@@ -6,7 +6,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/node_base/feature_level.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "common/os/journal.h"
 
@@ -136,45 +135,10 @@ int tn__tool_store_refused(struct tn__tool *tool, const char *path, json_t *erro
     return complain(tool, error, path, false);
 }
 
-/* The feature level from which members have this route. 0: the caller needs no check. */
-static uint32_t level_of_route(const char *path)
-{
-    if (begins_with(path, "/v3/quota/") || begins_with(path, "/v3/lease/revoke-user")) {
-        return TN_FEATURE_QUOTAS;
-    }
-    return begins_with(path, "/v3/auth/newsecret") ? TN_FEATURE_NEW_SECRETS : 0;
-}
-
-/* A member of an earlier release answers an unknown route without a reason. If the member refuses
- * its status, the request that follows reports why. */
-static int require_route(struct tn__tool *tool, const char *path)
-{
-    uint32_t level = level_of_route(path);
-    if (level == 0) {
-        return TN_CMD_DONE;
-    }
-    struct tn__call_answer answer = {0};
-    const struct tn__call_request request = {.method = "GET", .path = "/v1/status"};
-    int status = tn__tool_request(tool, &request, &answer);
-    bool is_known =
-        tn__json_number(json_object_get(answer.json, "feature_level"), "known", level) >= level;
-    json_decref(answer.json);
-    return status != TN_CMD_DONE || is_known
-               ? status
-               : tn__tool_fail(tool, TN_CMD_FAILED, "refused",
-                               "this command needs feature level %u: upgrade all members", level);
-}
-
 static int request_store(struct tn__tool *tool, const struct tn__call_request *request,
                          struct tn__call_answer *answer)
 {
-    int status = require_route(tool, request->path);
-    if (status != TN_CMD_DONE) {
-        json_decref(request->body);
-        *answer = (struct tn__call_answer){0};
-        return status;
-    }
-    status = tn__tool_request(tool, request, answer);
+    int status = tn__tool_request(tool, request, answer);
     return status == TN_CMD_DONE ? tn__tool_check_answer(tool, request, answer) : status;
 }
 

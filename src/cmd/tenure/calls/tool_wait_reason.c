@@ -131,10 +131,6 @@ static json_t *fetch_lock(struct search *search, const char *path)
 static bool find_holder(struct search *search)
 {
     json_t *lock = fetch_lock(search, "/v1/who?ask=1&");
-    if (json_object_get(lock, "state") == NULL) { /* releases up to 0.4.0 refuse `ask` */
-        json_decref(lock);
-        lock = fetch_lock(search, "/v1/who?");
-    }
     const json_t *holder = json_object_get(lock, "holder");
     const char *label = tn__json_text(holder, "label", "");
     if (holder != NULL) {

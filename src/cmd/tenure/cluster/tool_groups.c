@@ -36,17 +36,13 @@ static const char *remark_on(const json_t *member)
                                                  : NULL;
 }
 
-static bool is_connected(const json_t *member)
-{
-    return tn__json_flag(member, "connected");
-}
-
 static bool has_opened(const json_t *member)
 {
-    return is_connected(member) && strcmp(tn__json_text(member, "trouble", ""), "closed") != 0;
+    return tn__json_flag(member, "connected") &&
+           strcmp(tn__json_text(member, "trouble", ""), "closed") != 0;
 }
 
-static bool has_majority(const json_t *group, bool (*counts)(const json_t *member))
+static bool is_open_at_majority(const json_t *group)
 {
     const json_t *members = json_object_get(group, "members");
     const json_t *member;
@@ -57,7 +53,7 @@ static bool has_majority(const json_t *group, bool (*counts)(const json_t *membe
     {
         bool is_voter = strcmp(tn__json_text(member, "role", ""), "voter") == 0;
         voters += is_voter ? 1 : 0;
-        counted += is_voter && counts(member) ? 1 : 0;
+        counted += is_voter && has_opened(member) ? 1 : 0;
     }
     return counted > voters / 2;
 }
@@ -67,11 +63,8 @@ static bool lacks_quorum(const json_t *group)
 {
     const json_t *obstacle = json_object_get(group, "obstacle");
     int64_t id = tn__json_number(group, "group", 0);
-    if (obstacle != NULL) {
-        return strcmp(tn__json_text(obstacle, "name", ""), "no_quorum") == 0 &&
-               tn__json_number(obstacle, "group", id) == id;
-    }
-    return !has_majority(group, is_connected); /* release 0.3.0 sends no obstacle */
+    return strcmp(tn__json_text(obstacle, "name", ""), "no_quorum") == 0 &&
+           tn__json_number(obstacle, "group", id) == id;
 }
 
 static const char *state_of(const json_t *group)
@@ -79,7 +72,7 @@ static const char *state_of(const json_t *group)
     return json_array_size(json_object_get(group, "members")) == 0 ? "dissolved"
            : lacks_quorum(group)                                   ? "no quorum"
            : !tn__json_flag(group, "settled")                      ? "changing"
-           : !has_majority(group, has_opened)                      ? "not open"
+           : !is_open_at_majority(group)                           ? "not open"
                                                                    : "settled";
 }
 
@@ -157,16 +150,20 @@ static void pause_briefly(void)
     (void)nanosleep(&pause, NULL);
 }
 
-int tn__tool_fetch_group_members(struct tn__tool *tool, uint32_t first, bool is_one, json_t *groups)
+int tn__tool_fetch_group_members(struct tn__tool *tool, uint32_t first, enum tn__group_listing kind,
+                                 json_t *groups)
 {
+    bool is_one = kind == TN_LIST_ONE;
+    bool is_linearizable = kind == TN_LIST_LINEARIZABLE;
+    const char *too_old = is_linearizable ? "bad_request" : NULL;
     tn_time end = tn__clock_now() + tool->caller.timeout;
     for (int64_t next = first; next >= 0;) {
         struct tn__call_answer answer;
         int status = TN_CMD_FAILED;
-        char url[64];
-        snprintf(url, sizeof(url), "/v1/groups/members?limit=%d&after=%lld", is_one ? 1 : 1000,
-                 (long long)next);
-        if (tn__tool_call(tool, "GET", url, NULL, NULL, &answer, &status) != TN_OK) {
+        char url[96];
+        snprintf(url, sizeof(url), "/v1/groups/members?limit=%d&after=%lld%s", is_one ? 1 : 1000,
+                 (long long)next, is_linearizable ? "&linearizable=1" : "");
+        if (tn__tool_call(tool, "GET", url, NULL, too_old, &answer, &status) != TN_OK) {
             return status;
         }
         if (answer.status == 200) {
@@ -175,6 +172,13 @@ int tn__tool_fetch_group_members(struct tn__tool *tool, uint32_t first, bool is_
             next = is_one || after <= next || after > TN_GROUP_ID_MAX ? -1 : after;
         } else if (is_busy(&answer) && tn__clock_now() < end) {
             pause_briefly();
+        } else if (answer.status == 400 &&
+                   strstr(tn__refusal_message(answer.json), "\"linearizable\"") != NULL) {
+            json_decref(answer.json);
+            return tn__tool_fail(tool, TN_CMD_FAILED, "refused",
+                                 "a member of release 0.9.0 or earlier can't confirm that it knows "
+                                 "all groups. Add an upgraded member to --endpoints, or use the "
+                                 "tenure command of the members' release");
         } else {
             return tn__tool_refused(tool, &answer);
         }
@@ -186,7 +190,8 @@ int tn__tool_fetch_group_members(struct tn__tool *tool, uint32_t first, bool is_
 static int show_groups(struct tn__tool *tool, uint32_t first, bool is_one)
 {
     json_t *groups = json_array();
-    int status = tn__tool_fetch_group_members(tool, first, is_one, groups);
+    int status =
+        tn__tool_fetch_group_members(tool, first, is_one ? TN_LIST_ONE : TN_LIST_LOCAL, groups);
     if (status == TN_CMD_DONE && is_one &&
         tn__json_number(json_array_get(groups, 0), "group", -1) != first) {
         status = tn__tool_fail(tool, TN_CMD_FAILED, "not_found",
@@ -313,7 +318,7 @@ static int check_replacement(struct tn__tool *tool, uint32_t id, const char *old
     json_t *groups = json_array();
     uint32_t old_count;
     uint32_t new_count;
-    int status = tn__tool_fetch_group_members(tool, id, true, groups);
+    int status = tn__tool_fetch_group_members(tool, id, TN_LIST_ONE, groups);
     const json_t *group = json_array_get(groups, 0);
     uint32_t old_in = count_staying(group, old, &old_count);
     uint32_t new_in = count_staying(group, new, &new_count);

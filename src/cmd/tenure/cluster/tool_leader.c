@@ -85,9 +85,9 @@ static int show(const struct tn__tool *tool, const json_t *groups)
 static int hand_over(struct tn__tool *tool, int64_t group, const char *to)
 {
     struct tn__call_answer answer;
-    int status = TN_CMD_FAILED;
     json_t *body = json_pack("{s:I, s:s*}", "group", (json_int_t)group, "to", to);
-    if (tn__holders_call_owner(tool, "/v1/leader", body, &answer, &status) != TN_OK) {
+    int status = tn__holders_call_owner(tool, "/v1/leader", body, &answer);
+    if (status != TN_CMD_DONE) {
         return status;
     }
     const char *leader = tn__json_text(json_object_get(answer.json, "owner"), "name", "");

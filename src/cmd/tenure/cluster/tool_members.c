@@ -9,7 +9,6 @@
 #include <tenure/error.h>
 #include <tenure/limits.h>
 
-#include "common/node_base/feature_level.h"
 #include "common/base/text.h"
 #include "cmd/common/cmd_progress.h"
 #include "cmd/common/cmd_table.h"
@@ -19,15 +18,11 @@
 #include "common/os/clock.h"
 #include "node/replica/members/obstacle_text.h"
 
-/* For the first answer of each member. A firewall may drop what is sent to its client port. */
-#define ASK_MEMBER_NS TN_SECOND
-
 static const char *state_of(const json_t *member)
 {
     const char *trouble = json_string_value(json_array_get(json_object_get(member, "troubles"), 0));
     return tn__json_flag(member, "leaving")     ? "leaving"
            : trouble != NULL                    ? trouble
-           : tn__json_flag(member, "damaged")   ? "damaged"
            : tn__json_flag(member, "connected") ? "connected"
                                                 : "not connected";
 }
@@ -119,80 +114,7 @@ static int show_etcd(struct tn__tool *tool)
 
 /* ---- A cluster of tenured -------------------------------------------------------------------- */
 
-enum log_health { LOG_UNKNOWN, LOG_SOUND, LOG_DAMAGED };
-
-/* The state of the logs of the member `id`, if that member answers at `node`. */
-static enum log_health health_at(const struct tn__tool *tool, struct tn__http *node, int64_t id,
-                                 tn_time deadline)
-{
-    struct tn__call_answer answer;
-    enum log_health health = LOG_UNKNOWN;
-    if (tn__call_endpoint(node, "GET", "/v1/status", NULL, deadline, &answer) == TN_OK &&
-        tn__json_number(answer.json, "node", 0) == id &&
-        tn__tool_fetch_groups(tool, node, answer.json)) {
-        const json_t *group;
-        size_t i;
-        health = LOG_SOUND;
-        json_array_foreach(json_object_get(answer.json, "groups"), i, group)
-        {
-            const char *state = tn__json_text(group, "state", "");
-            if (strcmp(state, "damaged") == 0 || strcmp(state, "stopped") == 0) {
-                health = LOG_DAMAGED;
-            }
-        }
-    }
-    json_decref(answer.json);
-    return health;
-}
-
-/* Ask another member, at the client URL that `status` of the current endpoint has for it. */
-static enum log_health health_of(const struct tn__tool *tool, const json_t *status, int64_t id,
-                                 tn_time deadline)
-{
-    const json_t *peer;
-    size_t i;
-    const char *url = NULL;
-    json_array_foreach(json_object_get(status, "members"), i, peer)
-    {
-        url = tn__json_number(peer, "node", 0) == id ? tn__json_text(peer, "url", NULL) : url;
-    }
-    enum log_health health = LOG_UNKNOWN;
-    struct tn__http *node = url != NULL ? malloc(sizeof(*node)) : NULL;
-    if (node != NULL && tn__http_open(node, url, &tool->caller.tls) == TN_OK) {
-        health = health_at(tool, node, id, deadline);
-        tn__http_close(node);
-    }
-    free(node);
-    return health;
-}
-
-/* Below TN_FEATURE_HEALTH a member does not know whether the log of another one is damaged, so each
- * one is asked. A member that answers gets the field `damaged`. */
-static void ask_for_damage(struct tn__tool *tool, json_t *members)
-{
-    struct tn__http *current = &tool->caller.nodes[tool->caller.current];
-    struct tn__call_answer status;
-    json_t *member;
-    size_t i;
-    /* Without an answer no URL is known, and the other members get no field. */
-    (void)tn__call_endpoint(current, "GET", "/v1/status", NULL,
-                            tn__clock_now() + tool->caller.timeout, &status);
-    json_array_foreach(members, i, member)
-    {
-        int64_t id = tn__json_number(member, "node", 0);
-        tn_time end = tn__clock_now() + ASK_MEMBER_NS;
-        enum log_health health = tn__json_flag(member, "self") ? health_at(tool, current, id, end)
-                                 : tn__json_flag(member, "connected")
-                                     ? health_of(tool, status.json, id, end)
-                                     : LOG_UNKNOWN;
-        if (health != LOG_UNKNOWN) {
-            json_object_set_new(member, "damaged", json_boolean(health == LOG_DAMAGED));
-        }
-    }
-    json_decref(status.json);
-}
-
-/* The same field, from the members' own reports. */
+/* Add the field `damaged` for --json, from the members' own reports. */
 static void mark_reported_damage(json_t *members)
 {
     json_t *member;
@@ -233,48 +155,6 @@ static void show_copies(const json_t *answer)
     if (has_witness && json_object_get(answer, "copies") != NULL) {
         tn__cmd_print(stdout, "copies of the newest writes: %lld\n",
                       (long long)tn__json_number(answer, "copies", 0));
-    }
-}
-
-static bool can_vote(const json_t *member)
-{
-    return is_voter(member) && tn__json_flag(member, "connected") &&
-           !tn__json_flag(member, "damaged");
-}
-
-/* Clear `may_stop` of each voter without which the undamaged voters are no majority. */
-static void count_damaged_as_absent(json_t *members)
-{
-    json_t *member;
-    size_t i;
-    uint32_t voters = 0;
-    uint32_t able = 0;
-    json_array_foreach(members, i, member)
-    {
-        voters += is_voter(member) ? 1 : 0;
-        able += can_vote(member) ? 1 : 0;
-    }
-    json_array_foreach(members, i, member)
-    {
-        if (is_voter(member) && able - (can_vote(member) ? 1 : 0) <= voters / 2) {
-            json_object_set_new(member, "may_stop", json_false());
-        }
-    }
-}
-
-static void warn_of_unasked(const json_t *members)
-{
-    const json_t *member;
-    size_t i;
-    fflush(stdout);
-    json_array_foreach(members, i, member)
-    {
-        if (can_vote(member) && json_object_get(member, "damaged") == NULL) {
-            tn__cmd_print(stderr,
-                          "tenure: the client port of %s can't be reached from here. MAY STOP "
-                          "holds only if tenure status shows no damage there\n",
-                          tn__json_text(member, "name", "?"));
-        }
     }
 }
 
@@ -368,20 +248,6 @@ static void warn_of_short_lease(struct tn__tool *tool)
     json_decref(status.json);
 }
 
-/* A server of release afc5a8d9 gives neither its version nor the level. */
-static void fill_in_first_level(json_t *answer)
-{
-    json_t *member;
-    size_t i;
-    json_object_set_new(answer, "level", json_integer(TN_FEATURE_LEVEL_FIRST));
-    json_array_foreach(json_object_get(answer, "members"), i, member)
-    {
-        json_object_set_new(member, "version",
-                            tn__json_flag(member, "self") ? json_string(TN_RELEASE_FIRST_LEVEL)
-                                                          : json_null());
-    }
-}
-
 /* Round up to two digits. 0: the time is not known. */
 static void add_time(struct tn__table *table, int64_t microseconds)
 {
@@ -447,16 +313,8 @@ int tn__tool_show_members(struct tn__tool *tool)
         return show_etcd(tool);
     }
     json_t *members = json_object_get(answer.json, "members");
-    if (json_object_get(answer.json, "level") == NULL) {
-        fill_in_first_level(answer.json);
-    }
-    if (tn__json_number(answer.json, "level", 0) >= TN_FEATURE_HEALTH) {
-        mark_reported_damage(members);
-    } else {
-        ask_for_damage(tool, members);
-        count_damaged_as_absent(members);
-    }
     if (tool->json) {
+        mark_reported_damage(members);
         tn__tool_print(answer.json);
         return TN_CMD_DONE;
     }
@@ -466,7 +324,6 @@ int tn__tool_show_members(struct tn__tool *tool)
     show_changes(answer.json);
     show_stop_obstacles(answer.json, is_wide);
     warn_of_short_lease(tool);
-    warn_of_unasked(members);
     json_decref(answer.json);
     return TN_CMD_DONE;
 }

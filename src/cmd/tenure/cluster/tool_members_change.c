@@ -8,6 +8,7 @@
 #include <tenure/error.h>
 
 #include "common/base/numbers.h"
+#include "common/base/plain.h"
 #include "common/base/text.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/cluster/tool_changes.h"
@@ -34,7 +35,6 @@ struct removal {
     const char *name;
     int64_t id;      /* 0: no member has the name */
     int64_t version; /* of the newest roster that was seen; -1: none was */
-    bool can_wait;   /* the server takes `node` and `wait`, which release afc5a8d9 does not */
     bool was_absent; /* the endpoint had no connection to the member before its removal */
     enum { REMOVAL_WISHED, REMOVAL_DECIDED, REMOVAL_CANCELLED, REMOVAL_OVER } state;
     json_t *last;       /* the last member or error that had the field `obstacle`; NULL: none */
@@ -103,7 +103,6 @@ static int look_at_removal(struct tn__tool *tool, struct removal *removal)
     size_t i;
     bool was_decided = removal->state == REMOVAL_DECIDED;
     int64_t version = tn__json_number(answer.json, "version", 0);
-    removal->can_wait = json_object_get(answer.json, "level") != NULL;
     /* A server may be behind the last one. One that has left lists no members. */
     if (version >= removal->version && json_array_size(members) > 0) {
         removal->id = removal->version < 0 ? id_of(members, removal->name) : removal->id;
@@ -129,18 +128,15 @@ static int look_at_removal(struct tn__tool *tool, struct removal *removal)
 }
 
 /* Ask for the removal, and wait for it until `end` at most. Without an answer the next look shows
- * what has happened. A server that takes no id is held to the roster that was seen. So is each one
- * after the decision, or else this request would undo a cancellation. */
+ * what has happened. After the decision the server is held to the roster that was seen, or else
+ * this request would undo a cancellation. */
 static int ask_for_removal(struct tn__tool *tool, struct removal *removal, tn_time end)
 {
     struct tn__call_answer answer;
     tn_time now = tn__clock_now();
-    bool waits = removal->can_wait && now < end;
-    json_t *body = removal->can_wait
-                       ? json_pack("{s:s, s:I, s:b}", "name", removal->name, "node",
-                                   (json_int_t)removal->id, "wait", waits)
-                       : json_pack("{s:s, s:I}", "name", removal->name, "version",
-                                   (json_int_t)(removal->id != 0 ? removal->version : 0));
+    bool waits = now < end;
+    json_t *body = json_pack("{s:s, s:I, s:b}", "name", removal->name, "node",
+                             (json_int_t)removal->id, "wait", waits);
     if (removal->state == REMOVAL_DECIDED) {
         json_object_set_new(body, "version", json_integer(removal->version));
     }
@@ -218,9 +214,7 @@ static int await_removal(struct tn__tool *tool, struct removal *removal)
                           tn__tool_obstacle(removal->last).text);
             note_at = TN_TIME_NEVER;
         }
-        if (removal->can_wait || !is_decided) {
-            status = ask_for_removal(tool, removal, end);
-        }
+        status = ask_for_removal(tool, removal, end);
         if (status == TN_CMD_DONE && removal->state != REMOVAL_OVER) {
             (void)nanosleep(&pause, NULL);
             status = look_at_removal(tool, removal);
@@ -299,10 +293,10 @@ static int leave(struct tn__tool *tool, const char *name)
 static int cancel(struct tn__tool *tool, const char *name)
 {
     struct tn__call_answer answer;
-    json_t *body = json_pack("{s:s}", "name", name);
-    if (body == NULL) {
+    if (!tn__is_utf8(name)) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage", "the name of a member must be UTF-8");
     }
+    json_t *body = json_pack("{s:s}", "name", name);
     int status = tn__tool_ask_change(tool, "/v1/members/cancel", body, &answer);
     if (status == TN_CMD_DONE && tool->json) {
         json_object_set_new(answer.json, "name", json_string(name));
@@ -320,10 +314,10 @@ static int cancel(struct tn__tool *tool, const char *name)
 static int announce(struct tn__tool *tool, const char *name, const char *address)
 {
     struct tn__call_answer answer;
-    json_t *body = json_pack("{s:s, s:s}", "name", name, "address", address);
-    if (body == NULL) {
+    if (!tn__is_utf8(name) || !tn__is_utf8(address)) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage", "the name and the address must be UTF-8");
     }
+    json_t *body = json_pack("{s:s, s:s}", "name", name, "address", address);
     int status = tn__tool_ask_change(tool, "/v1/members/add", body, &answer);
     if (status == TN_CMD_DONE && tool->json) {
         tn__tool_print(answer.json);

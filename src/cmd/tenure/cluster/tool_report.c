@@ -169,36 +169,61 @@ static void add_size(struct tn__table *table, const json_t *size, const json_t *
         "HISTORY", .is_number = true                                                               \
     }
 
-static void print_tree(const json_t *sizes)
+#define ONLY_EXAMPLES "No entry has 0.2% of the total. Larger ones than these may be left out."
+
+/* The member finds each entry of that share (kv_browse.c). */
+static bool has_only_examples(const json_t *sizes)
 {
-    static const struct tn__column columns[] = {SIZE_COLUMNS, {.title = "PATH"}, {0}};
+    const json_t *largest = json_array_get(json_object_get(sizes, "entries"), 0);
+    return largest != NULL && 500 * number_of(largest, "total_bytes") <
+                                  number_of(json_object_get(sizes, "total"), "total_bytes");
+}
+
+/* Add the entries of a folder, which begin at `at`, and then a row for the rest of it. Returns the
+ * index after them. */
+static size_t add_parts(struct tn__table *table, const json_t *sizes, const json_t *folder,
+                        int depth, size_t at)
+{
     static const char *const summed[] = {"keys", "bytes", "history_bytes", "total_bytes"};
     const json_t *total = json_object_get(sizes, "total");
     const json_t *entries = json_object_get(sizes, "entries");
-    const char *prefix = tn__json_text(total, "path", "");
-    json_t *rest = json_deep_copy(total);
-    struct tn__table table;
-    tn__table_init(&table, columns);
-    add_size(&table, total, total);
-    tn__table_add(&table, "%s", *prefix != '\0' ? prefix : "(all keys)");
-    for (size_t i = 0; i < json_array_size(entries); i++) {
-        const json_t *entry = json_array_get(entries, i);
-        int depth = (int)(number_of(entry, "depth") & 15);
-        add_size(&table, entry, total);
-        tn__table_add(&table, "%*s%s%s", 2 * depth + 2, "", tn__json_text(entry, "path", ""),
+    json_t *rest = json_deep_copy(folder);
+    size_t first = at;
+    while (at < json_array_size(entries) &&
+           (number_of(json_array_get(entries, at), "depth") & 15) == depth) {
+        const json_t *entry = json_array_get(entries, at);
+        add_size(table, entry, total);
+        tn__table_add(table, "%*s%s%s", 2 * depth + 2, "", tn__json_text(entry, "path", ""),
                       number_of(entry, "keys") == 0 ? " (deleted)" : "");
-        for (size_t k = 0; depth == 0 && k < sizeof(summed) / sizeof(summed[0]); k++) {
+        for (size_t k = 0; k < sizeof(summed) / sizeof(summed[0]); k++) {
             json_object_set_new(
                 rest, summed[k],
                 json_integer(number_of(rest, summed[k]) - number_of(entry, summed[k])));
         }
+        at = add_parts(table, sizes, entry, depth + 1, at + 1);
     }
-    if (number_of(rest, "total_bytes") > 0) {
-        add_size(&table, rest, total);
-        tn__table_add(&table, "  (other entries)");
+    if (number_of(rest, "total_bytes") > 0 && (at > first || depth == 0)) {
+        add_size(table, rest, total);
+        tn__table_add(table, "%*s(other entries)", 2 * depth + 2, "");
     }
-    tn__table_print(&table);
     json_decref(rest);
+    return at;
+}
+
+static void print_tree(const json_t *sizes)
+{
+    static const struct tn__column columns[] = {SIZE_COLUMNS, {.title = "PATH"}, {0}};
+    const json_t *total = json_object_get(sizes, "total");
+    const char *prefix = tn__json_text(total, "path", "");
+    struct tn__table table;
+    tn__table_init(&table, columns);
+    add_size(&table, total, total);
+    tn__table_add(&table, "%s", *prefix != '\0' ? prefix : "(all keys)");
+    (void)add_parts(&table, sizes, total, 0, 0);
+    tn__table_print(&table);
+    if (has_only_examples(sizes)) {
+        puts(ONLY_EXAMPLES);
+    }
     if (tn__json_flag(sizes, "is_partial")) {
         puts("Only keys that you may read are counted.");
     } else if (*prefix != '\0' && number_of(total, "total_bytes") == 0) {
@@ -356,7 +381,10 @@ static bool is_told_by_parts(const json_t *entries, const double ranks[RANKS_MAX
 /* largestFolders() of the status page has the same rules. */
 static void write_largest(const json_t *sizes, uint32_t rows_max, uint32_t width, FILE *out)
 {
-    static const struct tn__column columns[] = {{.title = "LARGEST FOLDERS"}, SIZE_COLUMNS, {0}};
+    const struct tn__column columns[] = {
+        {.title = has_only_examples(sizes) ? "EXAMPLES, NONE IS LARGE" : "LARGEST FOLDERS"},
+        SIZE_COLUMNS,
+        {0}};
     const json_t *entries = json_object_get(sizes, "entries");
     const json_t *total = json_object_get(sizes, "total");
     double large = (double)number_of(total, "total_bytes") / LARGE_PART;

@@ -286,27 +286,12 @@ static void show_leader(struct tn__http *node, const json_t *status, tn_time dea
     json_decref(answer.json);
 }
 
-/* A former release without `health` has only the first reason for "not ready" in its status. Its
- * probe lists all of them. */
-static bool lacks_majority(struct tn__http *node, const json_t *status, tn_time deadline)
+/* A node that waits for its admission is no member yet. */
+static bool lacks_majority(const json_t *status)
 {
-    struct tn__http_answer probe;
-    const char *fault = tn__json_text(status, "not_ready", NULL);
-    if (fault == NULL || json_object_get(status, "members") == NULL) {
-        return false; /* it is ready, or no member yet */
-    }
-    if (json_object_get(status, "health") != NULL) {
-        return tn__json_condition(status, TN_CONDITION_NO_MAJORITY) != NULL;
-    }
-    if (strstr(fault, "not connected to a majority") != NULL) {
-        return true;
-    }
-    if (tn__http_call(node, "GET", "/readyz", NULL, deadline, &probe) != TN_OK) {
-        return false; /* the member has answered, and its reason is shown */
-    }
-    bool lacks = strstr(probe.body, "[-]majority failed") != NULL;
-    free(probe.body);
-    return lacks;
+    return json_object_get(status, "not_ready") != NULL &&
+           json_object_get(status, "members") != NULL &&
+           tn__json_condition(status, TN_CONDITION_NO_MAJORITY) != NULL;
 }
 
 json_t *tn__tool_fetch_status(struct tn__tool *tool)
@@ -360,7 +345,7 @@ int tn__tool_status(struct tn__tool *tool)
                 show_stalled_groups(tool, node);
             }
         }
-        if (lacks_majority(node, one, tn__http_share(end, tool->caller.nodes_count - i))) {
+        if (lacks_majority(one)) {
             tn__cmd_print(stderr,
                           "tenure: %s is not connected to a majority of the members (no quorum)\n",
                           node->endpoint);

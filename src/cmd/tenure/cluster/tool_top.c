@@ -349,8 +349,10 @@ static int conclude(const struct tn__top *top)
     for (uint32_t i = 0; i < tool->caller.nodes_count; i++) {
         if (top->nodes[i].named) {
             if (tool->json) {
-                tn__tool_print(json_pack("{s:I, s:s, s:I}", "events", (json_int_t)top->events_total,
-                                         "owner", top->owner, "token", (json_int_t)top->token));
+                tn__tool_print(json_pack("{s:I, s:s, s:I, s:o}", "events",
+                                         (json_int_t)top->events_total, "owner", top->owner,
+                                         "token", (json_int_t)top->token, "token_text",
+                                         json_sprintf("%llu", (unsigned long long)top->token)));
             }
             return TN_CMD_DONE;
         }

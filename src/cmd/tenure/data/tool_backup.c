@@ -33,7 +33,9 @@
 #include "common/os/journal.h"
 
 #define SNAPSHOT_PATH "/v3/maintenance/snapshot"
-#define REVISION_UNKNOWN INT64_MAX /* no backup reaches it */
+#define WITHOUT_QUORUM                                                                             \
+    "Nothing was saved. Without a quorum, --serializable saves a running member's own state to a " \
+    "new file, and --data-dir DIR that of a stopped member. Both may lack the latest writes"
 
 /* ---- From a server --------------------------------------------------------------------------- */
 
@@ -141,9 +143,26 @@ int tn__backup_fetch(struct tn__tool *tool, const struct tn__backup_sink *sink)
                                 : report_refusal(tool, answer.json, false);
 }
 
-/* A member without a quorum sends its backup all the same. So a linearizable read finds the
- * revision that the backup must reach. REVISION_UNKNOWN: no endpoint has served the read. */
-static int64_t read_revision(struct tn__tool *tool)
+/* Takes the JSON. */
+static int report_unconfirmed(struct tn__tool *tool, json_t *refusal)
+{
+    enum tn__answer_reason reason = tn__reason_of(refusal);
+    bool is_late = reason == TN_REFUSED_TIMED_OUT;
+    if (!is_late && reason != TN_REFUSED_NO_LEADER && reason != TN_REFUSED_LEARNER &&
+        reason != TN_REFUSED_CORRUPT && json_object_get(refusal, "cause") == NULL) {
+        return report_refusal(tool, refusal, false);
+    }
+    int status = tn__tool_fail(
+        tool, is_late ? TN_TOOL_TIMEOUT : TN_CMD_FAILED, "refused",
+        "%.100s can't confirm that it is up to date: %.400s. " WITHOUT_QUORUM,
+        tool->caller.nodes[tool->caller.current].endpoint, tn__refusal_message(refusal));
+    json_decref(refusal);
+    return status;
+}
+
+/* A member without a quorum sends its backup all the same, as in etcd. So a linearizable read finds
+ * the revision that the backup must reach. */
+static int read_revision(struct tn__tool *tool, int64_t *revision)
 {
     struct tn__call_answer answer;
     struct tn__call_failure failure;
@@ -152,21 +171,60 @@ static int64_t read_revision(struct tn__tool *tool)
         .path = "/v3/kv/range",
         .body = json_pack("{s:o, s:b}", "key", tn__json_encode("", 1), "count_only", true),
     };
-    uint32_t first = tool->caller.current;
-    int64_t revision = REVISION_UNKNOWN;
-    if (tn__caller_send(&tool->caller, &request, &answer, &failure) && answer.status == 200) {
-        revision = tn__json_integer(json_object_get(answer.json, "header"), "revision");
-    } else {
-        tool->caller.current = first;
+    if (!tn__caller_send(&tool->caller, &request, &answer, &failure)) {
+        return tn__tool_fail(tool, failure.is_late ? TN_TOOL_TIMEOUT : TN_CMD_FAILED,
+                             failure.is_late ? "timeout" : "unreachable", "%s%s. " WITHOUT_QUORUM,
+                             failure.why, failure.is_late ? tn__call_timeout_advice(true) : "");
     }
+    if (answer.status != 200) {
+        return report_unconfirmed(tool, answer.json);
+    }
+    *revision = tn__json_integer(json_object_get(answer.json, "header"), "revision");
     json_decref(answer.json);
-    return revision;
+    return TN_CMD_DONE;
 }
 
-/* `latest` gets the revision of the store. */
-static int fetch(struct tn__tool *tool, struct tn__output *output, int64_t *latest)
+struct download {
+    struct tn__tool *tool;
+    struct tn__output *output;
+    int64_t latest; /* the revision that the backup must reach */
+};
+
+/* After a failover, or through a load balancer, the backup comes from another member than the read.
+ * Its first piece is the header, so a pipe gets no byte of a stale backup. */
+static int add_unless_stale(void *context, struct tn__span bytes)
+{
+    const struct download *download = context;
+    struct tn__tool *tool = download->tool;
+    int64_t revision = download->output->bytes == 0 ? tn__backup_peek_revision(bytes) : 0;
+    if (revision != 0 && revision < download->latest) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "refused",
+                             "%.100s has sent revision %lld, but the store is at %lld. Run this "
+                             "command again. " WITHOUT_QUORUM,
+                             tool->caller.nodes[tool->caller.current].endpoint, (long long)revision,
+                             (long long)download->latest);
+    }
+    return tn__output_add(download->output, bytes);
+}
+
+/* A login with a password needs a quorum, so --serializable is no way out of its failure. */
+static int log_in(struct tn__tool *tool)
 {
     int status = tn__tool_login(tool, "user");
+    if (status != TN_CMD_DONE && status != TN_CMD_USAGE && !is_for_group(tool) &&
+        tn__call_probe(&tool->caller.nodes[tool->caller.current],
+                       tn__clock_now() + tool->caller.timeout) == TN_ANSWER_NOT_DONE) {
+        tn__cmd_print(stderr,
+                      "%stenure: a login needs a quorum. Without one, use --serializable with a "
+                      "client certificate of root, or stop a member and use --data-dir DIR\n",
+                      tn__journal_stderr(TN_LEVEL_ERROR));
+    }
+    return status;
+}
+
+static int fetch(struct tn__tool *tool, struct tn__output *output)
+{
+    int status = log_in(tool);
     if (status != TN_CMD_DONE) {
         return status;
     }
@@ -174,9 +232,12 @@ static int fetch(struct tn__tool *tool, struct tn__output *output, int64_t *late
         return tn__backup_fetch_group(tool, (uint32_t)tn__flag_number(&tool->options, "group"),
                                       output);
     }
-    const struct tn__backup_sink sink = tn__output_sink(output);
-    *latest = read_revision(tool);
-    return tn__backup_fetch(tool, &sink);
+    struct download download = {tool, output, 0};
+    const struct tn__backup_sink sink = {&download, add_unless_stale, tn__output_sink(output).left};
+    if (!tn__flag_switch(&tool->options, "serializable")) {
+        status = read_revision(tool, &download.latest);
+    }
+    return status == TN_CMD_DONE ? tn__backup_fetch(tool, &sink) : status;
 }
 
 /* ---- From a data directory ------------------------------------------------------------------- */
@@ -238,14 +299,26 @@ static int read_directory(struct tn__tool *tool, struct tn__output *output, cons
 /* ---- Listing --------------------------------------------------------------------------------- */
 
 /* server/backup/backup_schedule.h has the format of the names. */
+static const char *find_time(const char *name)
+{
+    for (const char *at = strchr(name, '-'); at != NULL; at = strchr(at + 1, '-')) {
+        if (fnmatch("-????????T??????Z.backup", at, 0) == 0 ||
+            fnmatch("-????????T??????Z-????????????????.backup", at, 0) == 0) {
+            return at;
+        }
+    }
+    return NULL;
+}
+
 static int is_scheduled(const struct dirent *entry)
 {
-    return fnmatch("*-????????T??????Z.backup", entry->d_name, 0) == 0;
+    return find_time(entry->d_name) != NULL;
 }
 
 static int compare_times(const struct dirent **a, const struct dirent **b)
 {
-    int order = strcmp(strrchr((*a)->d_name, '-'), strrchr((*b)->d_name, '-'));
+    int order =
+        strncmp(find_time((*a)->d_name), find_time((*b)->d_name), strlen("-20261224T081500Z"));
     return order != 0 ? order : strcmp((*a)->d_name, (*b)->d_name);
 }
 
@@ -295,21 +368,19 @@ static void print_saved(const struct tn__tool *tool, const char *path, const cha
     }
 }
 
-static int finish(struct tn__tool *tool, struct tn__output *output, const char *path,
-                  int64_t latest)
+static int finish(struct tn__tool *tool, struct tn__output *output, const char *path)
 {
     struct tn__backup_head head;
     int status = tn__output_finish(output, &head);
     if (status != TN_CMD_DONE) {
         return status;
     }
-    bool may_be_stale = (int64_t)head.revision < latest;
+    bool may_be_stale = tn__flag_switch(&tool->options, "serializable");
     if (may_be_stale) {
         tn__cmd_print(stderr,
-                      "%stenure: the backup may lack the latest writes: no majority has confirmed "
-                      "that %.100s is up to date. See tenure status\n",
-                      tn__journal_stderr(TN_LEVEL_WARNING),
-                      tool->caller.nodes[tool->caller.current].endpoint);
+                      "%stenure: the backup may lack the latest writes: it has one member's own "
+                      "state, which no quorum has confirmed\n",
+                      tn__journal_stderr(TN_LEVEL_WARNING));
     }
     print_saved(tool, path, output->name, &head, output->bytes, may_be_stale);
     return TN_CMD_DONE;
@@ -376,6 +447,10 @@ static const char *find_misuse(const struct tn__tool *tool)
     if (has_directory && (is_for_group(tool) || is_for_all)) {
         return "only the running program can save a group: leave out --data-dir";
     }
+    if (tn__flag_switch(options, "serializable") && (is_for_group(tool) || is_for_all)) {
+        return "--serializable saves only the key-value store, and a group's backup needs a "
+               "quorum: leave out either --serializable, or --group and --all-groups";
+    }
     if (is_for_all && tn__flag_given(options, "group")) {
         return "give either --group or --all-groups";
     }
@@ -403,15 +478,14 @@ int tn__tool_backup(struct tn__tool *tool)
         return tn__backup_all_groups(tool, path);
     }
     struct tn__output output;
-    int64_t latest = 0;
     int status = tn__output_open(&output, tool, path);
+    output.keeps_former = tn__flag_switch(&tool->options, "serializable");
+    status = status == TN_CMD_DONE ? tn__output_check_former(&output, INT64_MAX) : status;
     if (status == TN_CMD_DONE) {
-        status = directory != NULL ? read_directory(tool, &output, directory)
-                                   : fetch(tool, &output, &latest);
+        status =
+            directory != NULL ? read_directory(tool, &output, directory) : fetch(tool, &output);
     }
-    if (status == TN_CMD_DONE) {
-        status = finish(tool, &output, path, latest);
-    }
+    status = status == TN_CMD_DONE ? finish(tool, &output, path) : status;
     tn__output_close(&output);
     return status;
 }

@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cmd/tenure/data/tool_backup_output.h"
 #include "common/node_base/group_keys.h"
 #include "common/node_os/file_owner.h"
 #include "common/os/journal.h"
@@ -259,15 +260,13 @@ bool tn__folder_is_list(const char *path)
 bool tn__folder_read_cluster(const char *path, struct tn__cluster_name *cluster)
 {
     struct tn__cluster_name listed = {0};
-    struct stat found;
     struct tn__group_summary summary;
     json_t *checksums = json_object();
     bool is_read = read_list(path, checksums, &listed) == NULL && json_object_size(checksums) > 0;
     if (is_read) {
         const struct tn__folder_path file =
             join_path(path, json_object_iter_key(json_object_iter(checksums)));
-        is_read = stat(file.text, &found) == 0 && S_ISREG(found.st_mode) &&
-                  tn__group_summary_read(file.text, &summary) == TN_OK;
+        is_read = tn__backup_read_summary(file.text, &summary);
     }
     if (is_read) {
         *cluster = tn__cluster_name_of(summary.cluster_id, listed.text);
@@ -359,6 +358,41 @@ static int check_replaceable(const struct tn__folder *folder)
     return status;
 }
 
+/* Invariant 4. */
+static int check_no_group_is_lost(const struct tn__folder *folder, const uint8_t *presence)
+{
+    struct tn__cluster_name cluster;
+    struct tn__cluster_name former;
+    if (!tn__folder_read_cluster(folder->unfinished.text, &cluster)) {
+        return fail(folder, "the new backup can't be read again");
+    }
+    json_t *names = read_names(folder->path);
+    int status =
+        tn__folder_read_cluster(folder->path, &former)
+            ? tn__backup_check_former_cluster(folder->tool, folder->name, &former, &cluster)
+            : TN_CMD_DONE;
+    for (size_t i = 0; status == TN_CMD_DONE && i < json_array_size(names); i++) {
+        uint32_t group = parse_file_name(json_string_value(json_array_get(names, i)), "");
+        if (group == NO_GROUP) {
+            continue;
+        }
+        const struct tn__folder_path path = tn__folder_file(folder->path, group);
+        if (presence[group] == TN_GROUP_PRESENT) {
+            status =
+                tn__backup_check_former_group(folder->tool, folder->name, path.text,
+                                              tn__folder_file(folder->unfinished.text, group).text);
+        } else if (presence[group] == TN_GROUP_ABSENT) {
+            status = tn__tool_fail(folder->tool, TN_CMD_FAILED, "conflict",
+                                   "%s is not replaced: it has group %u, which %s neither has nor "
+                                   "has dissolved. If the cluster has lost its data, restore this "
+                                   "folder. Otherwise name a new folder, or move this one aside",
+                                   folder->name, group, tn__cluster_phrase(&cluster).text);
+        }
+    }
+    json_decref(names);
+    return status;
+}
+
 /* ---- Writing --------------------------------------------------------------------------------- */
 
 /* Open and lock a folder. Below 0: errno has the reason, which is EWOULDBLOCK if another backup
@@ -406,6 +440,13 @@ static int fail_to_prepare(const struct tn__folder *folder, const char *path, in
 {
     if (reason == EWOULDBLOCK || reason == EEXIST) {
         return fail(folder, "another backup writes it just now. Wait for its end");
+    }
+    if (reason == EACCES || reason == EROFS) {
+        return tn__tool_fail(folder->tool, TN_CMD_FAILED, "output",
+                             "%s can't be written: %s: %s. The backup is made beside the folder, "
+                             "and then takes its place. Make the parent folder writable, or name a "
+                             "new folder inside one that is writable",
+                             folder->name, path, strerror(reason));
     }
     bool is_in_the_way = reason == ENOTEMPTY || reason == ENOTDIR || reason == ELOOP;
     return tn__tool_fail(folder->tool, TN_CMD_FAILED, "output", "%s can't be written: %s: %s",
@@ -498,7 +539,8 @@ static int sync_folder(const char *path)
 static int replace(struct tn__folder *folder)
 {
     const char *former = NULL;
-    int reason = move_into_place(folder, &former);
+    int reason = sync_folder(folder->unfinished.text);
+    reason = reason == 0 ? move_into_place(folder, &former) : reason;
     if (reason == 0) {
         close(folder->lock);
         folder->lock = -1;
@@ -517,16 +559,41 @@ static int replace(struct tn__folder *folder)
     return TN_CMD_DONE;
 }
 
-int tn__folder_finish(struct tn__folder *folder, const json_t *groups, const char *cluster)
+/* Invariant 5. */
+static int copy_owner_and_mode(const struct tn__folder *folder)
+{
+    struct stat former;
+    struct stat own;
+    if (lstat(folder->path, &former) != 0) {
+        return errno == ENOENT ? TN_CMD_DONE : fail(folder, strerror(errno));
+    }
+    /* Some file systems refuse each such call, also one that would change nothing. */
+    if (fstat(folder->lock, &own) != 0 ||
+        ((own.st_uid != former.st_uid || own.st_gid != former.st_gid) &&
+         fchown(folder->lock, former.st_uid, former.st_gid) != 0) ||
+        (own.st_mode != former.st_mode && fchmod(folder->lock, former.st_mode & ALLPERMS) != 0)) {
+        return tn__tool_fail(folder->tool, TN_CMD_FAILED, "output",
+                             "%s is not replaced: the backup can't get its owner (uid %u, gid %u) "
+                             "and mode: %s. Run this command as that user and group, or name a new "
+                             "folder inside it",
+                             folder->name, (unsigned)former.st_uid, (unsigned)former.st_gid,
+                             strerror(errno));
+    }
+    return TN_CMD_DONE;
+}
+
+int tn__folder_finish(struct tn__folder *folder, const json_t *groups, const uint8_t *presence,
+                      const char *cluster)
 {
     int reason = write_list(folder->unfinished.text, groups, cluster);
-    reason = reason == 0 ? sync_folder(folder->unfinished.text) : reason;
     if (reason != 0) {
         return fail(folder, strerror(reason));
     }
     /* After the exchange, this lock keeps the next backup out of the folder that is deleted. */
     int former = lock_folder(folder->path);
     int status = check_replaceable(folder);
+    status = status == TN_CMD_DONE ? check_no_group_is_lost(folder, presence) : status;
+    status = status == TN_CMD_DONE ? copy_owner_and_mode(folder) : status;
     status = status == TN_CMD_DONE ? replace(folder) : status;
     if (former >= 0) {
         close(former);

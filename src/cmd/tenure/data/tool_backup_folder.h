@@ -17,6 +17,9 @@
  *   1. FOLDER has a whole backup, or what it had before.
  *   2. The former backup is deleted only when the new one and its name are durable.
  *   3. Only files with the names above are ever deleted.
+ *   4. A group leaves FOLDER only if it was dissolved. Its state there never goes back, and is
+ *      never replaced by that of a cluster with another name.
+ *   5. FOLDER keeps its owner, group and mode.
  *
  * Functions that return an int return the exit status, and have already reported any failure. */
 #ifndef TN_CMD_TOOL_BACKUP_FOLDER_H
@@ -49,9 +52,13 @@ struct tn__folder {
 /* Check that `path` may be replaced, and create the empty folder `unfinished`. */
 int tn__folder_open(struct tn__folder *folder, const struct tn__tool *tool, const char *path);
 
+enum tn__group_presence { TN_GROUP_ABSENT, TN_GROUP_PRESENT, TN_GROUP_DISSOLVED };
+
 /* List the saved files of `groups`, an array of objects with the field "group" in rising order.
- * Then move the folder into place. `cluster` is the cluster's name; "": it is not known. */
-int tn__folder_finish(struct tn__folder *folder, const json_t *groups, const char *cluster);
+ * Then move the folder into place. `presence` has an `enum tn__group_presence` for each id.
+ * `cluster` is the cluster's name; "": it is not known. */
+int tn__folder_finish(struct tn__folder *folder, const json_t *groups, const uint8_t *presence,
+                      const char *cluster);
 
 /* Remove an unfinished folder. Call this after a failure, too. */
 void tn__folder_close(struct tn__folder *folder);

@@ -128,11 +128,9 @@ int tn__backup_fetch_group(struct tn__tool *tool, uint32_t group, struct tn__out
 
 /* ---- Which groups there are ------------------------------------------------------------------ */
 
-enum presence { ABSENT, PRESENT, DISSOLVED };
-
-/* Add the groups that each endpoint runs, because the cluster's list may lag. Refuse endpoints of
- * different clusters, whose groups have the same ids. An endpoint that fails here is reported if a
- * group needs it. */
+/* Add the groups that each endpoint runs, also if the cluster's list does not have them yet. Refuse
+ * endpoints of different clusters, whose groups have the same ids. An endpoint that fails here is
+ * reported if a group needs it. */
 static int add_open_groups(struct tn__tool *tool, uint8_t *presence)
 {
     char cluster[64] = "";
@@ -158,7 +156,7 @@ static int add_open_groups(struct tn__tool *tool, uint8_t *presence)
             const json_t *groups = json_object_get(answer.json, "groups");
             for (size_t k = 0; k < json_array_size(groups); k++) {
                 presence[(uint16_t)tn__json_number(json_array_get(groups, k), "group", 0)] =
-                    PRESENT;
+                    TN_GROUP_PRESENT;
             }
         }
         json_decref(answer.json);
@@ -166,16 +164,17 @@ static int add_open_groups(struct tn__tool *tool, uint8_t *presence)
     return status;
 }
 
-/* `presence` gets an `enum presence` for each id. */
+/* `presence` gets an `enum tn__group_presence` for each id. */
 static int find_groups(struct tn__tool *tool, uint8_t presence[TN_GROUP_ID_MAX + 1])
 {
     json_t *groups = json_array();
-    int status = tn__tool_fetch_group_members(tool, 0, false, groups);
+    int status = tn__tool_fetch_group_members(tool, 0, TN_LIST_LINEARIZABLE, groups);
     status = status == TN_CMD_DONE ? add_open_groups(tool, presence) : status;
     for (size_t i = 0; i < json_array_size(groups); i++) {
         const json_t *group = json_array_get(groups, i);
         presence[(uint16_t)tn__json_number(group, "group", 0)] =
-            json_array_size(json_object_get(group, "members")) > 0 ? PRESENT : DISSOLVED;
+            json_array_size(json_object_get(group, "members")) > 0 ? TN_GROUP_PRESENT
+                                                                   : TN_GROUP_DISSOLVED;
     }
     json_decref(groups);
     return status;
@@ -203,15 +202,12 @@ static int save_group(struct tn__tool *tool, const struct tn__folder *folder, ui
     return status;
 }
 
-/* Move the folder into place, and set `cluster` to the one that was saved. A former backup of
- * another cluster is no reason to refuse: a cluster may have been restored under a new name. */
+/* Move the folder into place, and set `cluster` to the one that was saved. */
 static int finish_folder(struct tn__tool *tool, struct tn__folder *folder, const json_t *saved,
-                         struct tn__cluster_name *cluster)
+                         const uint8_t *presence, struct tn__cluster_name *cluster)
 {
-    struct tn__cluster_name replaced;
-    bool has_former = tn__folder_read_cluster(folder->path, &replaced);
     json_t *node = tn__tool_fetch_status(tool);
-    int status = tn__folder_finish(folder, saved, tn__json_text(node, "cluster", ""));
+    int status = tn__folder_finish(folder, saved, presence, tn__json_text(node, "cluster", ""));
     json_decref(node);
     if (status != TN_CMD_DONE) {
         return status;
@@ -221,13 +217,6 @@ static int finish_folder(struct tn__tool *tool, struct tn__folder *folder, const
                              "%s was written, but can't be read again. Check it with tenure "
                              "backup --verify",
                              folder->name);
-    }
-    if (has_former && memcmp(replaced.hash, cluster->hash, sizeof(replaced.hash)) != 0) {
-        tn__cmd_print(stderr,
-                      "%stenure: warning: this backup of %s has replaced one of %s in %s. If that "
-                      "is a mistake, correct --endpoints, and run this command again now\n",
-                      tn__journal_stderr(TN_LEVEL_WARNING), tn__cluster_phrase(cluster).text,
-                      tn__cluster_phrase(&replaced).text, folder->name);
     }
     return TN_CMD_DONE;
 }
@@ -264,7 +253,7 @@ static void print_saved(const struct tn__tool *tool, const char *path, json_t *s
 
 int tn__backup_all_groups(struct tn__tool *tool, const char *path)
 {
-    uint8_t presence[TN_GROUP_ID_MAX + 1] = {ABSENT};
+    uint8_t presence[TN_GROUP_ID_MAX + 1] = {TN_GROUP_ABSENT};
     struct tn__folder folder;
     struct tn__cluster_name cluster = {0};
     json_t *saved = json_array();
@@ -272,7 +261,7 @@ int tn__backup_all_groups(struct tn__tool *tool, const char *path)
     status = status == TN_CMD_DONE ? tn__tool_login(tool, "user") : status;
     status = status == TN_CMD_DONE ? find_groups(tool, presence) : status;
     for (uint32_t id = 0; status == TN_CMD_DONE && id < TN_STORE_GROUP; id++) {
-        status = presence[id] == PRESENT ? save_group(tool, &folder, id, saved) : status;
+        status = presence[id] == TN_GROUP_PRESENT ? save_group(tool, &folder, id, saved) : status;
     }
     if (status == TN_CMD_DONE && json_array_size(saved) == 0) {
         status = tn__tool_fail(tool, TN_CMD_FAILED, "not_found",
@@ -280,9 +269,10 @@ int tn__backup_all_groups(struct tn__tool *tool, const char *path)
                                "key-value store is not included in --all-groups: save it with "
                                "tenure backup FILE");
     }
-    status = status == TN_CMD_DONE ? finish_folder(tool, &folder, saved, &cluster) : status;
+    status =
+        status == TN_CMD_DONE ? finish_folder(tool, &folder, saved, presence, &cluster) : status;
     if (status == TN_CMD_DONE) {
-        print_saved(tool, path, saved, &cluster, presence[TN_STORE_GROUP] == PRESENT);
+        print_saved(tool, path, saved, &cluster, presence[TN_STORE_GROUP] == TN_GROUP_PRESENT);
     }
     tn__folder_close(&folder);
     json_decref(saved);

@@ -12,7 +12,11 @@
 #include <unistd.h>
 
 #include "cmd/common/cmd_progress.h"
+#include "common/base/bytes.h"
 #include "common/node_os/file_owner.h"
+
+#define MAY_BE_LOST                                                                                \
+    "If data was lost, restore the former backup. Otherwise choose another name, or move it aside"
 
 static int fail(const struct tn__output *output, const char *reason)
 {
@@ -154,6 +158,96 @@ int tn__output_open(struct tn__output *output, const struct tn__tool *tool, cons
     return open_path(output, path);
 }
 
+/* ---- The former file ------------------------------------------------------------------------- */
+
+int64_t tn__backup_peek_revision(struct tn__span start)
+{
+    bool is_of_store =
+        start.count >= 24 && memcmp(start.at, TN_BACKUP_MAGIC, strlen(TN_BACKUP_MAGIC)) == 0;
+    return is_of_store ? (int64_t)tn__get_u64(start.at + 16) : 0;
+}
+
+/* 0: the file is no backup of the store, or can't be read. */
+static int64_t read_revision(const char *path)
+{
+    uint8_t head[TN_BACKUP_HEAD_BYTES];
+    int file = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (file < 0) {
+        return 0;
+    }
+    ssize_t count = read(file, head, sizeof(head));
+    close(file);
+    return tn__backup_peek_revision((struct tn__span){head, count > 0 ? (size_t)count : 0});
+}
+
+int tn__output_check_former(const struct tn__output *output, int64_t revision)
+{
+    if (output->kind != TN_OUTPUT_FILE || access(output->path, F_OK) != 0) {
+        return TN_CMD_DONE;
+    }
+    if (output->keeps_former) {
+        return tn__tool_fail(output->tool, TN_CMD_FAILED, "output",
+                             "%s exists, and --serializable replaces no file, because the member's "
+                             "state may be older. Choose a new name",
+                             output->name);
+    }
+    int64_t former = read_revision(output->path);
+    if (former <= revision) {
+        return TN_CMD_DONE;
+    }
+    return tn__tool_fail(output->tool, TN_CMD_FAILED, "conflict",
+                         "%s is not replaced: it has revision %lld, and the new backup only "
+                         "%lld. " MAY_BE_LOST,
+                         output->name, (long long)former, (long long)revision);
+}
+
+bool tn__backup_read_summary(const char *path, struct tn__group_summary *summary)
+{
+    struct stat found;
+    return stat(path, &found) == 0 && S_ISREG(found.st_mode) &&
+           tn__group_summary_read(path, summary) == TN_OK;
+}
+
+int tn__backup_check_former_cluster(const struct tn__tool *tool, const char *name,
+                                    const struct tn__cluster_name *former,
+                                    const struct tn__cluster_name *made)
+{
+    if (tn__all_zero(former->hash, sizeof(former->hash)) ||
+        memcmp(former->hash, made->hash, sizeof(made->hash)) == 0) {
+        return TN_CMD_DONE;
+    }
+    return tn__tool_fail(tool, TN_CMD_FAILED, "conflict",
+                         "%s is not replaced: it is a backup of %s, and the new one is of %s. "
+                         "Correct --endpoints. If the cluster was restored under a new name, move "
+                         "the former backup aside, or choose another path",
+                         name, tn__cluster_phrase(former).text, tn__cluster_phrase(made).text);
+}
+
+/* A group that was dissolved and founded anew has a higher key, and begins again at slot 1. */
+int tn__backup_check_former_group(const struct tn__tool *tool, const char *name,
+                                  const char *former_path, const char *new_path)
+{
+    struct tn__group_summary former;
+    struct tn__group_summary made;
+    if (!tn__backup_read_summary(former_path, &former) ||
+        !tn__backup_read_summary(new_path, &made)) {
+        return TN_CMD_DONE;
+    }
+    if (memcmp(made.cluster_id, former.cluster_id, sizeof(made.cluster_id)) != 0) {
+        const struct tn__cluster_name of_former = tn__cluster_name_of(former.cluster_id, "");
+        const struct tn__cluster_name of_made = tn__cluster_name_of(made.cluster_id, "");
+        return tn__backup_check_former_cluster(tool, name, &of_former, &of_made);
+    }
+    if (made.group != former.group || made.key > former.key || made.slot >= former.slot) {
+        return TN_CMD_DONE;
+    }
+    return tn__tool_fail(tool, TN_CMD_FAILED, "conflict",
+                         "%s is not replaced: it has group %u at slot %llu, and the new backup "
+                         "only at slot %llu. " MAY_BE_LOST,
+                         name, made.group, (unsigned long long)former.slot,
+                         (unsigned long long)made.slot);
+}
+
 /* ---- Writing --------------------------------------------------------------------------------- */
 
 static int add_to_stream(struct tn__output *output, struct tn__span bytes)
@@ -242,8 +336,12 @@ static int finish_file(struct tn__output *output, struct tn__backup_head *head)
     }
     *head = reader.head;
     tn__backup_close(&reader);
-    return reader.is_snapshot ? fail_check(output)
-                              : status_of_file(output, tn__backup_file_finish(&output->file));
+    int status = reader.is_snapshot  ? fail_check(output)
+                 : head->is_of_group ? tn__backup_check_former_group(output->tool, output->name,
+                                                                     output->path, unfinished)
+                                     : tn__output_check_former(output, head->revision);
+    return status == TN_CMD_DONE ? status_of_file(output, tn__backup_file_finish(&output->file))
+                                 : status;
 }
 
 int tn__output_finish(struct tn__output *output, struct tn__backup_head *head)

@@ -13,6 +13,8 @@
 #ifndef TN_CMD_TOOL_BACKUP_OUTPUT_H
 #define TN_CMD_TOOL_BACKUP_OUTPUT_H
 
+#include "node/backup/group_summary.h"
+#include "node/runtime/cluster_name.h"
 #include "server/backup/backup.h"
 #include "cmd/tenure/tool.h"
 
@@ -21,8 +23,9 @@
 
 struct tn__output {
     const struct tn__tool *tool;
-    const char *name; /* the path or "standard output", for error messages */
-    uint64_t bytes;   /* bytes of the backup written so far */
+    const char *name;  /* the path or "standard output", for error messages */
+    bool keeps_former; /* no existing file is replaced. The caller may set it after the opening */
+    uint64_t bytes;    /* bytes of the backup written so far */
     enum { TN_OUTPUT_CLOSED, TN_OUTPUT_FILE, TN_OUTPUT_STREAM } kind;
     char path[TN_OUTPUT_PATH_BYTES]; /* TN_OUTPUT_FILE: its path, with symbolic links resolved */
     struct tn__backup_file file;     /* only for TN_OUTPUT_FILE */
@@ -33,6 +36,27 @@ struct tn__output {
 /* Open the backup's destination; "-" is standard output. A terminal is refused. For a named pipe,
  * this waits until it has a reader. */
 int tn__output_open(struct tn__output *output, const struct tn__tool *tool, const char *path);
+
+/* The revision in the first bytes of a backup of the store; 0: they are of another file. */
+int64_t tn__backup_peek_revision(struct tn__span start);
+
+/* Fail if the file is to be kept, or is a backup with a higher revision. tn__output_finish() calls
+ * it, too. */
+int tn__output_check_former(const struct tn__output *output, int64_t revision);
+
+/* False: the file is no backup of a group, or can't be read. */
+bool tn__backup_read_summary(const char *path, struct tn__group_summary *summary);
+
+/* Fail if the former backup is of a cluster with another name. One of tn_backup_from_files() is of
+ * no cluster. `name` is the file or folder that the user has named. */
+int tn__backup_check_former_cluster(const struct tn__tool *tool, const char *name,
+                                    const struct tn__cluster_name *former,
+                                    const struct tn__cluster_name *made);
+
+/* The same for two backups of groups. Also fail if they are of one group, and the former one has a
+ * later state. tn__output_finish() calls it, too. */
+int tn__backup_check_former_group(const struct tn__tool *tool, const char *name,
+                                  const char *former_path, const char *new_path);
 
 int tn__output_add(struct tn__output *output, struct tn__span bytes);
 

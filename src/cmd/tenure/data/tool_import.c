@@ -65,8 +65,8 @@ int tn__import_try(struct tn__tool *tool, const char *path, json_t *body,
     }
     if (tn__verdict_of(result, answer.status, answer.json) != TN_ANSWER_FINAL) {
         /* A transient error fails the migration. If it counted as a permanent refusal of the
-         * request, the migration would fall back to copying only keys and leases, although a later
-         * run may be able to copy the whole snapshot. */
+         * request, the command would advise --keys-only, although a later run may be able to copy
+         * the whole snapshot. */
         return tn__tool_store_refused(tool, path, answer.json);
     }
     *final = answer;
@@ -146,8 +146,7 @@ static int inspect_target(struct plan *plan, bool *may_change)
 }
 
 /* Before the migration changes anything, warn of what the target will lack, or refuse to migrate.
- * `obstacle` is the reason why the source's whole snapshot cannot be imported, or NULL if it
- * can. */
+ * `obstacle` is the reason why the source's whole snapshot is not imported, or NULL if it is. */
 static int announce(const struct plan *plan, const char *obstacle)
 {
     const struct tn__tool *to = plan->import->to;
@@ -165,13 +164,15 @@ static int announce(const struct plan *plan, const char *obstacle)
                              "the target gets the users of the source, and then needs a login. "
                              "Give --from-user or --cert, of a user with the role root");
     }
-    if (obstacle != NULL) {
-        fprintf(
-            stderr,
-            "%stenure: warning: only keys and leases are copied, because %s. Revisions, the order "
-            "of creation, history, users and roles will be missing\n",
-            tn__journal_stderr(TN_LEVEL_WARNING), obstacle);
-    } else if (!copies_users && plan->from.has_users) {
+    if (obstacle != NULL && !plan->import->only_keys) {
+        return tn__tool_fail(to, TN_CMD_FAILED, "inexact",
+                             "revisions, history, users and roles can't be copied, because %s. "
+                             "Nothing was changed. Correct that, or give --keys-only to copy only "
+                             "keys and leases. They then get new revisions, so the fencing tokens "
+                             "of durable locks can fall",
+                             obstacle);
+    }
+    if (obstacle == NULL && !copies_users && plan->from.has_users) {
         fprintf(stderr,
                 "%stenure: warning: the target keeps its own users and roles. Those of the "
                 "source will be missing\n",
@@ -403,11 +404,11 @@ int tn__import_run(struct tn__import *import)
     }
     status = inspect_auth(import->from, &plan.from);
     status = status == TN_CMD_DONE ? try(import->to, IMPORT_PATH, &accepted) : status;
-    const char *obstacle = !plan.from.is_root ? "the user at the source lacks the role root"
-                           : !plan.to.is_root ? "the user at the target lacks the role root"
-                           : accepted == NULL
-                               ? "the target is an etcd, or has members older than tenure 0.2.0"
-                               : NULL;
+    const char *obstacle = import->only_keys    ? "--keys-only is given"
+                           : !plan.from.is_root ? "the user at the source lacks the role root"
+                           : !plan.to.is_root   ? "the user at the target lacks the role root"
+                           : accepted == NULL   ? "the target is an etcd"
+                                                : NULL;
     json_decref(accepted);
     status = status == TN_CMD_DONE ? announce(&plan, obstacle) : status;
     return status == TN_CMD_DONE && obstacle == NULL ? copy_exactly(&plan) : status;

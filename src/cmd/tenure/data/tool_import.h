@@ -3,8 +3,8 @@
  * cluster (server/kv/kv_import.h). Until the migration is finished, the target has a *marker key*,
  * whose value names the source. The steps:
  *
- *   check     inspect the data and permissions of both clusters. Refuse an impossible migration,
- *             and warn about anything that cannot be copied
+ *   check     inspect the data and permissions of both clusters. Refuse a migration that
+ *             can't keep the revisions, and warn about anything else that cannot be copied
  *   load      load a snapshot of the source into a temporary store in this process, to validate it
  *   users     send the users, roles and the marker key first, so that the target requires a login
  *             during the upload if the source does
@@ -24,6 +24,7 @@ struct tn__import {
     struct tn__tool *from;
     struct tn__tool *to;
     const char *cluster; /* the cluster id of the source */
+    bool only_keys;      /* the user has given --keys-only */
 
     /* True if the snapshot was imported. If tn__import_run() skips the import, the target is
      * unchanged. The caller then compares the keys one by one, and first copies them if it may
@@ -46,8 +47,8 @@ int tn__import_try(struct tn__tool *tool, const char *path, json_t *body,
 int tn__import_login(struct tn__tool *from, struct tn__tool *to);
 
 /* Import the source's snapshot into the target, and set `import->is_done`. The import is skipped if
- * the target has other data or does not support imports, or if either side's user lacks the role
- * root. Returns the exit status. */
+ * the target has other data or with `only_keys`. It fails if the target does not support imports,
+ * or if either side's user lacks the role root. Returns the exit status. */
 int tn__import_run(struct tn__import *import);
 
 #endif

@@ -1,7 +1,7 @@
 /* migrate: copy a running etcd, or another tenured, into an empty store, and compare both.
  *
- * The copy is exact if both sides allow it: see tool_import.h. Else only keys and leases are
- * copied, by the calls of etcd's API:
+ * The copy is exact: see tool_import.h. With --keys-only, only keys and leases are copied, by the
+ * calls of etcd's API:
  *
  *   begin     the target is empty, or holds what an earlier run has begun; a marker says so
  *   copy      walk both sides in the order of keys, and change the target where they differ
@@ -343,8 +343,8 @@ static int begin(struct migration *migration, const char *cluster, bool *may_cha
         status =
             tn__tool_fail(migration->tool, TN_CMD_FAILED, "other_source",
                           "the store holds a part of another server's keys. Delete them first: "
-                          "tenure del --prefix \"\"");
-    } else if (status == TN_CMD_DONE && !*may_change) {
+                          "tenure del --prefix \"\" --yes");
+    } else if (status == TN_CMD_DONE && !*may_change && migration->import.only_keys) {
         status = ask_target(migration,
                             json_pack("{s:o, s:o, s:s, s:s, s:i}", "key", tn__json_encode("", 1),
                                       "range_end", tn__json_encode("", 1), "target", "VERSION",
@@ -410,7 +410,7 @@ static int report(struct migration *migration, bool may_change, int64_t changes)
     }
     if (!may_change && migration->differences > 0) {
         printf("The store had keys before, so nothing was changed. To copy anew, delete them, "
-               "with the address of --to: tenure del --prefix \"\" --endpoints TARGET\n");
+               "with the address of --to: tenure del --prefix \"\" --yes --endpoints TARGET\n");
     } else if (changes > 0) {
         printf("The source has changed %lld times meanwhile. Stop the programs that write there, "
                "and repeat this command\n",
@@ -476,7 +476,11 @@ static int run(struct migration *migration)
     migration->from.revision = revision;
     status = status == TN_CMD_DONE ? tell_apart(migration, cluster) : status;
     migration->import = (struct tn__import){
-        .from = migration->from.tool, .to = migration->to.tool, .cluster = cluster};
+        .from = migration->from.tool,
+        .to = migration->to.tool,
+        .cluster = cluster,
+        .only_keys = tn__flag_switch(&migration->tool->options, "keys-only"),
+    };
     status = status == TN_CMD_DONE ? tn__import_run(&migration->import) : status;
     if (migration->import.is_done) {
         return compare_import(migration);

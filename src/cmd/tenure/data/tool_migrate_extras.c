@@ -55,7 +55,7 @@ static int set_quota(struct tn__tool *to, const struct quota_kind *kind, const j
     if (status == TN_CMD_DONE && answer.status != 200) {
         warn_of_quota(kind, quota,
                       answer.json == NULL || answer.status == 404
-                          ? "the target is an etcd, or older than tenure 0.5.0"
+                          ? "the target is an etcd"
                           : tn__refusal_message(answer.json));
     }
     json_decref(answer.json);

@@ -212,7 +212,7 @@ static int recover(struct tn__tool *tool, struct tn__node_file *file,
     if (status != TN_CMD_DONE) {
         return status;
     }
-    int error = tn__etcd_store_recover(file->directory);
+    int error = tn__etcd_store_mark(file->directory, TN_NODE_FILE_RECOVERED);
     error = error == TN_OK ? tn__restore_alone(file, &(struct tn__restored){.ceiling = ceiling})
                            : error;
     tn__restore_give(file->directory, file->directory);

@@ -15,6 +15,9 @@
 
 int tn__restore_ceiling(const struct tn__tool *tool, uint64_t known, uint64_t *ceiling)
 {
+    if (!tn__restore_has_valid_date()) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "failed", TN_RESTORE_INVALID_DATE);
+    }
     struct tn__recovery_ceiling raised = tn__restore_raise(known);
     *ceiling = raised.ceiling;
     if (raised.ceiling == 0) {

@@ -29,8 +29,8 @@ int tn__restore_load(struct tn__tool *tool, const char *path, struct tn__kv *kv,
 int tn__restore_load_from(struct tn__tool *tool, int opened, const char *path, struct tn__kv *kv,
                           struct tn__restore_file *file);
 
-/* The ceiling of a cluster that takes the place of one with the ceiling `known`. Warns if the date
- * does not fit. Returns the command's status. */
+/* The ceiling of a cluster that takes the place of one with the ceiling `known`. Fails without a
+ * valid date, and warns if `known` is ahead of the date. Returns the command's status. */
 int tn__restore_ceiling(const struct tn__tool *tool, uint64_t known, uint64_t *ceiling);
 
 /* Store the name of a new cluster in its first member's directory, so that tenured does not need

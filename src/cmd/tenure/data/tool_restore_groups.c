@@ -38,16 +38,6 @@ static int add_files(const struct tn__tool *tool, const char *path, json_t *file
 
 /* ---- Describing a file ----------------------------------------------------------------------- */
 
-static int read_summary(const struct tn__tool *tool, const char *path,
-                        struct tn__group_summary *summary)
-{
-    int error = tn__group_summary_read(path, summary);
-    return error == TN_OK
-               ? TN_CMD_DONE
-               : tn__tool_fail(tool, TN_CMD_FAILED, "unreadable", "%s: its ids can't be read: %s",
-                               path, tn__backup_file_error(error));
-}
-
 /* Print the group, slot and machines. With --json, append them to `groups` instead. */
 static void show_summary(const struct tn__tool *tool, const char *path,
                          const struct tn__group_summary *summary, json_t *groups)
@@ -73,22 +63,29 @@ static void show_summary(const struct tn__tool *tool, const char *path,
     tn__cmd_print(stdout, "\n");
 }
 
+static int show_file(const struct tn__tool *tool, const char *path, json_t *groups)
+{
+    struct tn__group_summary summary;
+    int error = tn__group_summary_read(path, &summary);
+    if (error != TN_OK) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "unreadable", "%s: its ids can't be read: %s",
+                             path, tn__backup_file_error(error));
+    }
+    show_summary(tool, path, &summary, groups);
+    return TN_CMD_DONE;
+}
+
 /* ---- Verifying ------------------------------------------------------------------------------- */
 
 static int verify_file(const struct tn__tool *tool, const char *path, json_t *groups)
 {
     char why[1024];
     struct tn__backup_reader reader;
-    struct tn__group_summary summary;
     if (tn__backup_open(&reader, path, NULL, why, sizeof(why)) != TN_OK) {
         return tn__tool_fail(tool, TN_CMD_FAILED, "unreadable", "%s", why);
     }
     tn__backup_close(&reader);
-    int status = read_summary(tool, path, &summary);
-    if (status == TN_CMD_DONE) {
-        show_summary(tool, path, &summary, groups);
-    }
-    return status;
+    return show_file(tool, path, groups);
 }
 
 int tn__restore_verify_groups(const struct tn__tool *tool, const char *path)
@@ -120,36 +117,29 @@ int tn__restore_verify_groups(const struct tn__tool *tool, const char *path)
 
 /* ---- Restoring ------------------------------------------------------------------------------- */
 
-/* Show each file, and warn if they are of different clusters. That may be meant, as after a restore
- * under a new name. A backup of tn_backup_from_files() is of no cluster. `cluster` gets the hash of
- * the first cluster's name, if there is one. */
-static int show_restored(const struct tn__tool *tool, const char *const *paths, size_t count,
-                         json_t *groups, uint8_t cluster[16])
+/* Refuse files of different clusters, and set `cluster` to the hash of the cluster's name. A backup
+ * of tn_backup_from_files() is of no cluster. tn_backup_restore() reports an unreadable file. */
+static int check_one_cluster(const struct tn__tool *tool, const char *const *paths, size_t count,
+                             uint8_t cluster[16])
 {
-    struct tn__group_summary summary;
     const char *first = NULL;
-    const char *foreign = NULL;
     for (size_t i = 0; i < count; i++) {
-        int status = read_summary(tool, paths[i], &summary);
-        if (status != TN_CMD_DONE) {
-            return status;
-        }
-        show_summary(tool, paths[i], &summary, groups);
-        if (tn__all_zero(summary.cluster_id, sizeof(summary.cluster_id))) {
+        struct tn__group_summary summary;
+        if (!tn__backup_read_summary(paths[i], &summary) ||
+            tn__all_zero(summary.cluster_id, sizeof(summary.cluster_id))) {
             continue;
         }
         if (first == NULL) {
             memcpy(cluster, summary.cluster_id, sizeof(summary.cluster_id));
             first = paths[i];
         }
-        foreign = memcmp(cluster, summary.cluster_id, sizeof(summary.cluster_id)) != 0 ? paths[i]
-                                                                                       : foreign;
-    }
-    if (foreign != NULL) {
-        tn__cmd_print(stderr,
-                      "%stenure: warning: %s and %s are of clusters with different names. If that "
-                      "is a mistake, delete the new data directory, and restore again\n",
-                      tn__journal_stderr(TN_LEVEL_WARNING), first, foreign);
+        if (memcmp(cluster, summary.cluster_id, sizeof(summary.cluster_id)) != 0) {
+            return tn__tool_fail(tool, TN_CMD_FAILED, "conflict",
+                                 "%s and %s are of clusters with different names, so nothing was "
+                                 "restored. Name the backups of one cluster. To mix them on "
+                                 "purpose, call tn_backup_restore() in a program",
+                                 first, paths[i]);
+        }
     }
     return TN_CMD_DONE;
 }
@@ -212,13 +202,19 @@ static int restore_files(const struct tn__tool *tool, const struct tn__restore *
     for (size_t i = 0; i < count; i++) {
         paths[i] = json_string_value(json_array_get(files, i));
     }
+    uint8_t former[16] = {0};
+    int status = check_one_cluster(tool, paths, count, former);
+    if (status != TN_CMD_DONE) {
+        return status;
+    }
     if (tn_backup_restore(paths, (uint32_t)count, restore->data_dir, restore->name,
                           restore->cluster, why, sizeof(why)) != TN_OK) {
         return tn__tool_fail(tool, TN_CMD_FAILED, "failed", "%s", why);
     }
     json_t *groups = json_array();
-    uint8_t former[16] = {0};
-    int status = show_restored(tool, paths, count, groups, former);
+    for (size_t i = 0; status == TN_CMD_DONE && i < count; i++) {
+        status = show_file(tool, paths[i], groups);
+    }
     if (status == TN_CMD_DONE) {
         print_restored(tool, restore, count, groups);
         warn_of_new_name(former, restore->cluster);

@@ -24,7 +24,7 @@ static int find_lock(const struct tn__tool *tool, struct tn__write_guard *guard)
     const char *key = getenv("TENURE_LOCK_KEY");
     const char *token = getenv("TENURE_LOCK_TOKEN");
     const char *table = getenv("TENURE_LOCK_TABLE");
-    /* Only a plain lock has a table. That of a former release passes on an outer lock's key. */
+    /* Only a plain lock has a table. */
     if (table != NULL && *table != '\0') {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
                              "--guard: the innermost lock around this command is a plain lock, "

@@ -119,7 +119,7 @@ int tn__tool_put(struct tn__tool *tool)
     if (!typed && !tn__tool_input(tool, &value)) {
         return TN_CMD_FAILED;
     }
-    json_t *request = tn__json_put(key, value.at, value.count, lease);
+    json_t *request = tn__json_put(key, strlen(key), value.at, value.count, lease);
     if (!typed) {
         free(value.at);
     }
@@ -141,10 +141,13 @@ int tn__tool_put(struct tn__tool *tool)
 int tn__tool_del(struct tn__tool *tool)
 {
     const char *key = tool->options.arguments[0];
+    bool prefix = tn__flag_switch(&tool->options, "prefix");
+    if (prefix && !tn__tool_accepts_prefix(tool, strlen(key))) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage", TN_TOOL_EMPTY_PREFIX);
+    }
     struct tn__call_answer answer;
-    int status = tn__tool_write(
-        tool, TN_TOOL_WRITE_DEL,
-        tn__json_range(key, strlen(key), tn__flag_switch(&tool->options, "prefix")), NULL, &answer);
+    int status = tn__tool_write(tool, TN_TOOL_WRITE_DEL, tn__json_range(key, strlen(key), prefix),
+                                NULL, &answer);
     if (status != TN_CMD_DONE) {
         return status;
     }

@@ -7,6 +7,7 @@
 
 #include "cmd/tenure/calls/tool_output.h"
 #include "cmd/tenure/calls/tool_store.h"
+#include "common/base/plain.h"
 #include "common/os/clock.h"
 #include "common/os/journal.h"
 
@@ -52,12 +53,11 @@ static int revoke_of_user(struct tn__tool *tool, const char *user)
 {
     char text[64];
     struct tn__call_answer answer;
-    json_t *request = json_pack("{s:s}", "name", user);
-    if (request == NULL || *user == '\0') {
-        json_decref(request);
+    if (*user == '\0' || !tn__is_utf8(user)) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
                              "--leases-of: give a user's name, in UTF-8");
     }
+    json_t *request = json_pack("{s:s}", "name", user);
     int status = tn__tool_change(tool, "/v3/lease/revoke-user", request, &answer);
     if (status != TN_CMD_DONE) {
         return status;

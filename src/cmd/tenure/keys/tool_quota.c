@@ -7,6 +7,7 @@
 
 #include "cmd/tenure/calls/tool_store.h"
 #include "cmd/tenure/cluster/tool_report.h"
+#include "common/base/plain.h"
 #include "common/os/journal.h"
 
 /* Bytes, as in "500", "100MiB", "100Mi", "1.5GB" or "2g". Units with an i are powers of 1024. */
@@ -72,13 +73,13 @@ static void warn_of_usage(bool is_of_leases, uint64_t used, uint64_t limit)
 static int change(struct tn__tool *tool, const char *prefix, const char *user, uint64_t limit)
 {
     struct tn__call_answer answer;
-    json_t *request = user != NULL
-                          ? json_pack("{s:s}", "user", user)
-                          : json_pack("{s:o}", "prefix", tn__json_encode(prefix, strlen(prefix)));
-    if (request == NULL) {
+    if (user != NULL && !tn__is_utf8(user)) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
                              "--leases-of: give a user's name, in UTF-8");
     }
+    json_t *request = user != NULL
+                          ? json_pack("{s:s}", "user", user)
+                          : json_pack("{s:o}", "prefix", tn__json_encode(prefix, strlen(prefix)));
     json_object_set_new(request, "limit", json_integer((json_int_t)limit));
     int status =
         tn__tool_change(tool, limit > 0 ? "/v3/quota/set" : "/v3/quota/remove", request, &answer);

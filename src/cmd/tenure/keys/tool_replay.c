@@ -90,6 +90,16 @@ static bool has_ordered_progress(struct tn__tool *tool)
                                 (numbers[1] == 4 && numbers[2] >= 31)));
 }
 
+/* etcd has no such path. An endpoint that does not answer counts as no etcd. */
+static bool is_etcd(const struct tn__tool *tool, struct tn__http *node)
+{
+    struct tn__call_answer answer;
+    (void)tn__call_endpoint(node, "GET", "/v1/status", NULL, tn__clock_now() + tool->caller.timeout,
+                            &answer);
+    json_decref(answer.json);
+    return answer.status == 404;
+}
+
 /* The requests of the watch, to be freed. NULL: out of memory. */
 static char *make_body(const struct tn__replay *replay, bool wants_progress)
 {
@@ -113,7 +123,8 @@ int tn__replay_run(struct tn__replay *replay)
 {
     struct tn__tool *tool = replay->tool;
     char why[TN_HTTP_WHY_BYTES] = "out of memory";
-    char *body = make_body(replay, has_ordered_progress(tool));
+    bool wants_progress = has_ordered_progress(tool);
+    char *body = make_body(replay, wants_progress);
     struct tn__http *node =
         body == NULL ? NULL
                      : tn__caller_begin_watch(&tool->caller, body,
@@ -150,5 +161,12 @@ int tn__replay_run(struct tn__replay *replay)
         fflush(stdout);
     }
     tn__http_disconnect(node);
+    bool is_quiet = status == TN_CMD_DONE && !replay->is_complete && replay->compacted == 0;
+    if (is_quiet && wants_progress && !is_etcd(tool, node)) {
+        return tn__tool_fail(
+            tool, TN_TOOL_TIMEOUT, "timeout",
+            "the list of changes may be incomplete: %s has not confirmed its end%s", node->endpoint,
+            tn__call_timeout_advice(true));
+    }
     return status;
 }

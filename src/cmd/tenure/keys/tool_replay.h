@@ -4,7 +4,7 @@
  * change of the last revision arrives, or the answer to a progress request. tenured sends that
  * answer after the last change. Old etcd sends it at once (etcd issue 15220), so it is not asked.
  * Later etcd drops the request of a watcher that is behind (etcd pull request 17557). At both, the
- * replay ends after a quiet time. */
+ * replay ends after a quiet time. At tenured, that is a failure. */
 #ifndef TN_CMD_TOOL_REPLAY_H
 #define TN_CMD_TOOL_REPLAY_H
 
@@ -29,7 +29,7 @@ struct tn__replay {
     bool is_within_revision; /* more changes of `revision` may follow in the next message */
 };
 
-/* Read until the replay is complete, its start is compacted, or the server is quiet for the time of
+/* Read until the replay is complete, its start is compacted, or an etcd is quiet for the time of
  * --timeout. A status other than TN_CMD_DONE comes after a complaint. */
 int tn__replay_run(struct tn__replay *replay);
 

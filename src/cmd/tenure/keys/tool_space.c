@@ -45,14 +45,6 @@ static struct meaning meaning_of(const char *alarm, const char *member)
     return meaning;
 }
 
-/* Does the status explain the alarm among its conditions? Before 0.5.0 they have only its name. */
-static bool is_explained(const json_t *node, const char *alarm)
-{
-    enum tn__condition condition =
-        strcmp(alarm, "NOSPACE") == 0 ? TN_CONDITION_NOSPACE : TN_CONDITION_CORRUPT;
-    return json_object_get(tn__json_condition(node, condition), "remedy") != NULL;
-}
-
 static void show_full_quotas(const json_t *quotas)
 {
     for (size_t i = 0; i < json_array_size(quotas); i++) {
@@ -88,9 +80,8 @@ void tn__tool_show_store(const json_t *node)
     }
     json_array_foreach(json_object_get(node, "alarms"), i, alarm)
     {
-        const char *name = json_is_string(alarm) ? json_string_value(alarm) : "?";
-        tn__cmd_print(stdout, "  alarm  %s%s\n", name,
-                      is_explained(node, name) ? "" : meaning_of(name, NULL).text);
+        tn__cmd_print(stdout, "  alarm  %s\n",
+                      json_is_string(alarm) ? json_string_value(alarm) : "?");
     }
 }
 

@@ -29,6 +29,7 @@
 #define WORDS_MAX 6
 
 struct line {
+    const struct tn__tool *tool;
     uint32_t words_count;
     struct tn__json_bytes words[WORDS_MAX]; /* `at` is NULL behind the last one */
     char why[160];                          /* what is wrong with the line */
@@ -167,6 +168,10 @@ static json_t *read_step(struct line *line, struct tn__ttl_leases *leases)
     bool leased = line->words_count == 5 && is_word(line, 3, "--lease");
     if (is_word(line, 0, "get") && ranged) {
         return json_pack("{s:o}", "request_range", tn__json_range(key->at, key->count, prefix));
+    }
+    if (is_word(line, 0, "del") && prefix && !tn__tool_accepts_prefix(line->tool, key->count)) {
+        refuse(line, TN_TOOL_EMPTY_PREFIX " to tenure txn");
+        return NULL;
     }
     if (is_word(line, 0, "del") && ranged) {
         return json_pack("{s:o}", "request_delete_range",
@@ -355,7 +360,7 @@ static json_t *read_request(const struct tn__tool *tool, const struct tn__json_b
     json_t *request = json_pack("{s:[], s:[], s:[]}", "compare", "success", "failure");
     uint32_t number = 1;
     for (char *next = text; next != NULL; number++) {
-        struct line line = {0};
+        struct line line = {.tool = tool};
         const char *start = strsep(&next, "\n");
         bool fine = read_line(&line, start, request, &steps, ttls);
         for (uint32_t i = 0; i < line.words_count; i++) {

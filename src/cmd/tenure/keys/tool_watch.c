@@ -129,17 +129,18 @@ static int read_page(struct tn__tool *tool, const struct tn__key_watch *watch,
     return TN_CMD_DONE;
 }
 
-/* Print all keys. `*revision` is that of the list if it is complete, and else 0. */
-static int print_list(struct tn__tool *tool, const struct tn__key_watch *watch, int64_t *revision)
+/* Print all keys, and start the watch after the list's revision. */
+static int print_list(struct tn__tool *tool, struct tn__key_watch *watch, bool *is_complete)
 {
     struct tn__page page = {.range = watch->range, .limit = TN_PAGE_PAIRS_FIRST, .end = watch->end};
     int status = TN_CMD_DONE;
     json_t *answer;
-    *revision = 0;
-    while (status == TN_CMD_DONE && *revision == 0 &&
+    *is_complete = false;
+    while (status == TN_CMD_DONE && !*is_complete &&
            (status = read_page(tool, watch, &page, &answer)) == TN_CMD_DONE && answer != NULL) {
         if (page.revision == 0) {
             page.revision = tn__json_revision(answer);
+            tn__key_watch_start(watch, page.revision + 1, page.revision, tn__json_cluster(answer));
             print_mark(tool, "list-begin", page.revision);
         }
         const json_t *pairs = json_object_get(answer, "kvs");
@@ -150,7 +151,7 @@ static int print_list(struct tn__tool *tool, const struct tn__key_watch *watch, 
             status = tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
         } else if (!tn__json_flag(answer, "more")) {
             print_mark(tool, "list-end", page.revision);
-            *revision = page.revision;
+            *is_complete = true;
         }
         json_decref(answer);
     }
@@ -208,10 +209,9 @@ static int list_and_follow(struct tn__tool *tool, struct tn__key_watch *watch)
 {
     int status;
     do {
-        int64_t revision;
-        status = print_list(tool, watch, &revision);
-        if (revision != 0) {
-            tn__key_watch_start(watch, revision + 1, revision);
+        bool is_complete;
+        status = print_list(tool, watch, &is_complete);
+        if (is_complete) {
             status = follow(tool, watch, tn__clock_now() + tool->caller.timeout);
         }
     } while (status == LIST_ANEW);
@@ -242,7 +242,7 @@ int tn__tool_watch(struct tn__tool *tool)
                    ? tn__clock_now() + tn__flag_duration(options, "duration")
                    : TN_TIME_NEVER,
     };
-    tn__key_watch_start(&watch, (int64_t)tn__flag_number(options, "rev"), 0);
+    tn__key_watch_start(&watch, (int64_t)tn__flag_number(options, "rev"), 0, 0);
     status = lists ? list_and_follow(tool, &watch) : follow(tool, &watch, 0);
     if (status == TN_CMD_DONE && tool->json) {
         tn__tool_print(json_pack("{s:s}", "event", "end"));

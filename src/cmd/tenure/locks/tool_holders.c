@@ -6,19 +6,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
-#include "common/node_base/feature_level.h"
 #include "cmd/tenure/tool.h"
 #include "common/os/clock.h"
 
 #define TIMEOUT_PARTS 5
-
-/* The tool polls one member for a lock's holder, and that member queries the member through which
- * the lock was acquired. No reply comes if no client holds the lock there, so polling must not go
- * on forever. The pause between polls doubles from MIN to MAX, and then polling stops. */
-#define PAUSE_NS_MIN (10 * TN_MILLISECOND)
-#define PAUSE_NS_MAX (160 * TN_MILLISECOND)
 
 struct collection {
     struct tn__tool *tool;
@@ -74,13 +66,8 @@ json_t *tn__holders_status(struct tn__tool *tool)
     return status != NULL ? status : json_object();
 }
 
-bool tn__holders_ask_all(struct tn__tool *tool, const json_t *status, const char *url,
-                         json_t **answer)
+bool tn__holders_ask_all(struct tn__tool *tool, const char *url, json_t **answer)
 {
-    if (tn__json_number(json_object_get(status, "feature_level"), "used", 0) <
-        TN_FEATURE_FORWARDING) {
-        return false;
-    }
     char asking[TN_CALL_URL_BYTES];
     (void)snprintf(asking, sizeof(asking), "%s&ask=1", url);
     json_t *whole = get(&tool->caller.nodes[tool->caller.current], asking, tool->caller.timeout);
@@ -92,31 +79,12 @@ bool tn__holders_ask_all(struct tn__tool *tool, const json_t *status, const char
 }
 
 int tn__holders_call_owner(struct tn__tool *tool, const char *path, json_t *body,
-                           struct tn__call_answer *answer, int *status)
+                           struct tn__call_answer *answer)
 {
-    struct tn__call_request request = {.method = "POST",
-                                       .path = path,
-                                       .body = tn__json_copy(body),
-                                       .is_once = true,
-                                       .elsewhere = "not_owner"};
-    json_object_set_new(request.body, "forward", json_true());
-    *status = tn__tool_request(tool, &request, answer);
-    if (tn__reason_of(answer->json) == TN_REFUSED_NO_FORWARDING) {
-        json_decref(answer->json);
-        request.body = json_incref(body);
-        *status = tn__tool_request(tool, &request, answer);
-    }
-    int result = *status == TN_CMD_DONE ? TN_OK : TN_ERROR_REFUSED;
-    json_decref(body);
-    const json_t *owner = result == TN_OK ? json_object_get(answer->json, "owner") : NULL;
-    if (owner != NULL && strcmp(tn__json_text(answer->json, "error", ""), "not_owner") == 0) {
-        json_object_set_new(
-            answer->json, "message",
-            json_sprintf("member %s decides that, and members pass requests on only from feature "
-                         "level %u on: add its client port to --endpoints",
-                         tn__json_text(owner, "name", "?"), TN_FEATURE_FORWARDING));
-    }
-    return result;
+    const struct tn__call_request request = {
+        .method = "POST", .path = path, .body = body, .is_once = true, .elsewhere = "not_owner"};
+    json_object_set_new(body, "forward", json_true());
+    return tn__tool_request(tool, &request, answer);
 }
 
 static void collect_answer(struct collection *collection, json_t *answer)
@@ -164,7 +132,7 @@ static void collect_at_url(struct collection *collection, const char *url)
     const struct tn__http *current = &tool->caller.nodes[tool->caller.current];
     struct tn__http *node = malloc(sizeof(*node));
     if (node != NULL && tn__http_open(node, url, &tool->caller.tls) == TN_OK) {
-        node->token = node->secure || !current->secure ? current->token : NULL;
+        node->token = node->tls.login != NULL ? current->token : NULL;
         collect_member(collection, node);
         tn__http_close(node);
     }
@@ -187,8 +155,9 @@ static json_t *members_in(const json_t *answer, const char *from, const json_t *
 }
 
 json_t *tn__holders_collect(struct tn__tool *tool, const json_t *status, const json_t *answer,
-                            const char *from, const char *url)
+                            const char *url)
 {
+    const char *from = tn__json_text(status, "name", "");
     const json_t *members = json_object_get(status, "members");
     struct collection collection = {.tool = tool,
                                     .cluster = tn__json_text(status, "cluster", ""),
@@ -242,84 +211,6 @@ void tn__holders_merge(json_t *lock, json_t *collected)
         json_object_set_new(lock, "waiting", json_integer(count));
     }
     json_object_del(collected, name);
-}
-
-static bool is_at_owner(const json_t *others)
-{
-    for (size_t i = 0; i < json_array_size(others); i++) {
-        if (has_state(json_array_get(others, i), "owned")) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool lacks_holder(json_t *answer, const json_t *collected)
-{
-    if (json_object_get(answer, "missing") != NULL) {
-        return false; /* the member has waited for the others */
-    }
-    json_t *locks = locks_in(answer);
-    bool lacks = false;
-    for (size_t i = 0; i < json_array_size(locks) && !lacks; i++) {
-        const json_t *lock = json_array_get(locks, i);
-        lacks = has_state(lock, "held") && json_object_get(lock, "holder") == NULL &&
-                !is_at_owner(json_object_get(collected, tn__json_text(lock, "name", "")));
-    }
-    json_decref(locks);
-    return lacks;
-}
-
-void tn__holders_ask_owners(struct tn__tool *tool, const char *url, const json_t *collected,
-                            json_t **answer)
-{
-    char asking[TN_CALL_URL_BYTES];
-    tn_time end = tn__clock_now() + tool->caller.timeout / TIMEOUT_PARTS;
-    (void)snprintf(asking, sizeof(asking), "%s&ask=1", url);
-    for (tn_time pause = 0;
-         pause <= PAUSE_NS_MAX && tn__clock_now() + pause < end && lacks_holder(*answer, collected);
-         pause = pause == 0 ? PAUSE_NS_MIN : 2 * pause) {
-        const struct timespec duration = {.tv_nsec = (long)pause};
-        (void)nanosleep(&duration, NULL);
-        json_t *again = get(&tool->caller.nodes[tool->caller.current], asking,
-                            tool->caller.timeout / TIMEOUT_PARTS);
-        if (again == NULL) {
-            return; /* keep the previous response */
-        }
-        json_decref(*answer);
-        *answer = again;
-    }
-}
-
-static json_t *find_lock(const json_t *page, const char *name)
-{
-    const json_t *locks = json_object_get(page, "leases");
-    for (size_t i = 0; i < json_array_size(locks); i++) {
-        if (strcmp(tn__json_text(json_array_get(locks, i), "name", ""), name) == 0) {
-            return json_array_get(locks, i);
-        }
-    }
-    return NULL;
-}
-
-void tn__holders_ask_owner(struct tn__tool *tool, const char *url, const json_t *collected,
-                           json_t *lock)
-{
-    const char *name = tn__json_text(lock, "name", "");
-    unsigned long long cursor = 0;
-    for (bool has_more = lacks_holder(lock, collected); has_more;) {
-        char buffer[TN_CALL_URL_BYTES];
-        const char *at = page_url(buffer, url, cursor);
-        json_t *page = get(&tool->caller.nodes[tool->caller.current], at,
-                           tool->caller.timeout / TIMEOUT_PARTS);
-        has_more = advance(&cursor, page);
-        if (find_lock(page, name) != NULL) {
-            tn__holders_ask_owners(tool, at, collected, &page);
-            json_object_update(lock, find_lock(page, name));
-            has_more = false;
-        }
-        json_decref(page);
-    }
 }
 
 void tn__holders_print_waiters(struct tn__table *table, const json_t *lock, const char *first,

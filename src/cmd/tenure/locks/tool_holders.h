@@ -1,9 +1,9 @@
 /* Reaches the members that have the holders and waiters of tenure's native locks.
  *
  * A member knows only its own clients. With the query parameter ask=1 it asks the others, and lists
- * as "missing" those that have not reported. Below TN_FEATURE_FORWARDING all are missing. The tool
- * repeats its request at the missing members: at --endpoints, and at the client URLs that they
- * advertise. Each gets a fifth of --timeout for its first response. */
+ * as "missing" those that have not reported. The tool repeats its request at these: at --endpoints,
+ * and at the client URLs that they advertise. Each gets a fifth of --timeout for its first
+ * response. */
 #ifndef TN_CMD_TOOL_HOLDERS_H
 #define TN_CMD_TOOL_HOLDERS_H
 
@@ -13,39 +13,24 @@
 /* The current endpoint's answer to /v1/status. An empty object if there is none. */
 json_t *tn__holders_status(struct tn__tool *tool);
 
-/* If the members of this status pass requests on, replace `*answer` by that to `url` with ask=1.
- * False: it stays. */
-bool tn__holders_ask_all(struct tn__tool *tool, const json_t *status, const char *url,
-                         json_t **answer);
+/* Replace `*answer` by that to `url` with ask=1. False: there is none in time, and it stays. */
+bool tn__holders_ask_all(struct tn__tool *tool, const char *url, json_t **answer);
 
-/* Send GET `url` (/v1/who or /v1/leases) to the members that `answer` lacks, which the member
- * `from` has given. `status` comes from tn__holders_status(). Returns a JSON object that maps each
- * lock name to an array of the members' reports on that lock. A report is included only if it shows
- * a holder or a waiter. */
+/* Send GET `url` (/v1/who or /v1/leases) to the members that `answer` lacks. `answer` and `status`
+ * are those of the current endpoint. Returns a JSON object that maps each lock name to an array of
+ * the members' reports on that lock. A report is included only if it shows a holder or a waiter. */
 json_t *tn__holders_collect(struct tn__tool *tool, const json_t *status, const json_t *answer,
-                            const char *from, const char *url);
+                            const char *url);
 
-/* As tn__tool_call(), for a POST that the owner of a lock or the leader of a group decides. It is
- * not repeatable, because a second one could end the next holder's lock or leadership. */
+/* As tn__tool_request(), for a POST that the owner of a lock or the leader of a group decides. It
+ * is not repeatable, because a second one could end the next holder's lock or leadership. `body` is
+ * taken over. */
 int tn__holders_call_owner(struct tn__tool *tool, const char *path, json_t *body,
-                           struct tn__call_answer *answer, int *status);
+                           struct tn__call_answer *answer);
 
 /* Add to `lock` the holder and waiters that other members have reported in `collected` (from
  * tn__holders_collect()), and remove the lock's name from `collected`. */
 void tn__holders_merge(json_t *lock, json_t *collected);
-
-/* Below TN_FEATURE_FORWARDING: fill in the missing lock holders in `*answer`, a page of /v1/leases
- * that one member has returned for `url`. While a held lock has no named holder, repeat the request
- * with ask=1, which there returns the replies to earlier queries. The retries stop after a fifth of
- * --timeout. */
-void tn__holders_ask_owners(struct tn__tool *tool, const char *url, const json_t *collected,
-                            json_t **answer);
-
-/* `lock` is a response of /v1/who. If it does not name the lock's holder, add the holder. Only
- * /v1/leases can fetch a holder from another member, so this uses tn__holders_ask_owners(). `url`
- * is a request for /v1/leases with the lock's name as its prefix. */
-void tn__holders_ask_owner(struct tn__tool *tool, const char *url, const json_t *collected,
-                           json_t *lock);
 
 /* Print the waiters of a lock: `first` before the first one, `between` before each other one. The
  * text is written with tn__table_append(). Without a table, each waiter has a line. */

@@ -12,7 +12,8 @@
 #include "common/os/clock.h"
 #include "common/os/journal.h"
 
-json_t *tn__lock_describe(const struct tn__tool_lock *lock)
+/* The lock as --json prints it. The caller owns the object. */
+static json_t *describe_lock(const struct tn__tool_lock *lock)
 {
     tn_time now = tn__clock_now();
     tn_time left = lock->keeper.client.deadline > now
@@ -31,7 +32,7 @@ json_t *tn__lock_describe(const struct tn__tool_lock *lock)
 static bool show_lock(const struct tn__tool_lock *lock)
 {
     if (lock->tool->json) {
-        tn__tool_print(tn__lock_describe(lock));
+        tn__tool_print(describe_lock(lock));
     } else if (lock->keeper.detached) {
         tn__cmd_print(stdout, "%s\n", lock->keeper.client.id);
     } else {
@@ -115,11 +116,43 @@ static int keep_until_signal(struct tn__tool_lock *lock, tn_time until)
     return TN_CMD_DONE;
 }
 
+/* Only the granting member knows the TTL of a plain lock. Without that member, the others keep the
+ * name for one lease time at most. Another status than TN_CMD_DONE follows a complaint. */
+static int check_detached_ttl(const struct tn__tool_lock *lock)
+{
+    const struct tn__keeper *keeper = &lock->keeper;
+    if (keeper->options.is_durable || keeper->options.ttl_ns == 0) {
+        return TN_CMD_DONE;
+    }
+    tn_time lease_ns =
+        tn__keeper_fetch_lease_time(keeper, tn__clock_now() + keeper->options.timeout_ns);
+    if (lease_ns == 0) {
+        return tn__tool_fail(lock->tool, TN_CMD_FAILED, "unreachable",
+                             "%s has not reported its lease time, which limits --ttl. So \"%s\" "
+                             "is unlocked again: try again, or add --durable",
+                             keeper->calls->endpoint, keeper->name);
+    }
+    if (keeper->options.ttl_ns / TN_MILLISECOND <= lease_ns / TN_MILLISECOND) {
+        return TN_CMD_DONE;
+    }
+    char lease[24];
+    tn__flag_print_duration(lease, sizeof(lease), lease_ns);
+    return tn__tool_fail(lock->tool, TN_CMD_USAGE, "usage",
+                         "--ttl is longer than the lease time of %s, so the detached lock \"%s\" "
+                         "would end early if its member stops. Add --durable, or shorten --ttl",
+                         lease, keeper->name);
+}
+
 static int lock_detached(struct tn__tool_lock *lock, tn_time until)
 {
     lock->keeper.detached = true;
     if (!tn__keeper_lock(&lock->keeper, until)) {
         return tn__lock_complain(lock);
+    }
+    int status = check_detached_ttl(lock);
+    if (status != TN_CMD_DONE) {
+        tn__keeper_release(&lock->keeper);
+        return status;
     }
     tn__will_cancel(lock); /* the script may use the lock as soon as it has read the id */
     if (show_lock(lock)) {

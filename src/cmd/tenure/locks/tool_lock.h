@@ -10,9 +10,6 @@ int tn__lock_run(struct tn__tool_lock *lock, tn_time until);
 /* Print why there is no lock. Returns the status, which --conflict-exit-code may choose. */
 int tn__lock_complain(struct tn__tool_lock *lock);
 
-/* The lock as --json prints it. The caller owns the object. */
-json_t *tn__lock_describe(const struct tn__tool_lock *lock);
-
 /* Print that the lock can't be renewed any more, or is lost, and what happens next. */
 void tn__lock_report_end(const struct tn__tool_lock *lock);
 

@@ -119,8 +119,7 @@ static void loop(struct run *run)
 static bool start_command(struct run *run)
 {
     const struct tn__tool_lock *lock = run->lock;
-    struct tn__guard_lease lease = {.token = lock->keeper.client.token,
-                                    .has_former_names = lock->tool->sets_former_variables};
+    struct tn__guard_lease lease = {.token = lock->keeper.client.token};
     if (lock->keeper.client.options.is_durable) {
         (void)tn__durable_suffix(lease.key_suffix, lock->keeper.client.options.mode,
                                  lock->keeper.client.lease);
@@ -157,10 +156,20 @@ static int conclude(struct run *run)
                              lock->keeper.name, tn__keeper_fault(&lock->keeper).text);
     }
     int status = WIFSIGNALED(number) ? 128 + WTERMSIG(number) : WEXITSTATUS(number);
+    if (status == 0 && run->last.is_cut_short) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "cut_short",
+                             "the command has succeeded, but its background processes were ended "
+                             "before they had finished. %s",
+                             run->guard.options.may_end_leftovers
+                                 ? "A signal has shortened the time of --linger"
+                                 : "To wait for them, add --linger infinity. If they may be ended, "
+                                   "give a time, as in --linger 5s");
+    }
     if (tool->json) {
-        tn__tool_print(json_pack("{s:s, s:s, s:I, s:i, s:i}", "name", lock->keeper.name, "table",
-                                 lock->keeper.table, "token", (json_int_t)lock->keeper.client.token,
-                                 "status", status, "signal",
+        json_int_t token = (json_int_t)lock->keeper.client.token;
+        tn__tool_print(json_pack("{s:s, s:s, s:I, s:o, s:i, s:i}", "name", lock->keeper.name,
+                                 "table", lock->keeper.table, "token", token, "token_text",
+                                 json_sprintf("%lld", token), "status", status, "signal",
                                  WIFSIGNALED(number) ? WTERMSIG(number) : 0));
     }
     return status;
@@ -265,6 +274,7 @@ static bool read_guard_options(const struct tn__tool *tool, struct tn__guard_opt
     const char *linger = tn__flag_text(&tool->options, "linger");
     options->signals_only_command =
         strcmp(tn__flag_text(&tool->options, "kill-mode"), "mixed") == 0;
+    options->may_end_leftovers = linger != NULL;
     if (linger == NULL) {
         options->linger_ns = TN_GUARD_LINGER_NS;
     } else if (strcmp(linger, "infinity") == 0) {

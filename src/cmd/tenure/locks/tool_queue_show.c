@@ -12,6 +12,7 @@
 #include "cmd/tenure/locks/tool_holders.h"
 #include "cmd/tenure/locks/tool_queue.h"
 #include "cmd/tenure/calls/tool_store.h"
+#include "common/base/plain.h"
 #include "common/os/clock.h"
 
 #define PAGE_KEYS 5000
@@ -79,11 +80,12 @@ static json_t *text_of(const json_t *pair, const char *field, size_t bytes_max)
     if (bytes.count > bytes_max) {
         bytes.at[bytes_max] = '\0';
     }
-    json_t *text = json_string(bytes.at);
-    if (text == NULL && bytes.at != NULL) {
-        tn__cmd_visible(visible, sizeof(visible), bytes.at);
-        text = json_string(visible);
+    const char *shown = bytes.at;
+    if (shown != NULL && !tn__is_utf8(shown)) {
+        tn__cmd_visible(visible, sizeof(visible), shown);
+        shown = visible;
     }
+    json_t *text = json_string(shown);
     free(bytes.at);
     return text;
 }
@@ -155,8 +157,10 @@ static void note_name(json_t *names, json_t *unsure, const json_t *pair, const c
     int64_t shown = tn__json_integer(pair, "lease");
     if (bytes > 0 && bytes >= strlen(prefix) && bytes <= TN_LOCK_NAME_BYTES_MAX &&
         memchr(key.at, '\0', bytes) == NULL && named != 0 && (shown == named || shown == 0)) {
-        key.at[bytes] = '\0'; /* jansson refuses a name that is not UTF-8 */
-        json_object_set_new(shown != 0 ? names : unsure, key.at, json_true());
+        key.at[bytes] = '\0';
+        if (tn__is_utf8(key.at)) {
+            json_object_set_new_nocheck(shown != 0 ? names : unsure, key.at, json_true());
+        }
     }
     free(key.at);
 }

@@ -38,13 +38,11 @@ static int finish(const struct tn__tool *tool, struct tn__call_answer *answer, c
 static int call_owner(struct tn__tool *tool, const char *path, json_t *body,
                       struct tn__call_answer *answer)
 {
-    int status = TN_CMD_FAILED;
     const char *table = tn__flag_text(&tool->options, "table");
     if (table != NULL) {
         json_object_set_new(body, "table", json_string(table));
     }
-    return tn__holders_call_owner(tool, path, body, answer, &status) == TN_OK ? TN_CMD_DONE
-                                                                              : status;
+    return tn__holders_call_owner(tool, path, body, answer);
 }
 
 static bool has_no_owner(const struct tn__call_answer *refusal)

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/locks/leader_locks.h"
 #include "cmd/tenure/calls/tool_output.h"
 #include "cmd/tenure/locks/tool_holders.h"
 #include "cmd/tenure/locks/tool_queue.h"
@@ -45,12 +46,11 @@ static bool is_unused(const json_t *lock)
 }
 
 /* The client that has the lock: its label if it has one, and its address. */
-static void print_holder(char *text, size_t size, const json_t *lock, const char *no_label)
+static void print_holder(char *text, size_t size, const json_t *lock)
 {
     const json_t *holder = json_object_get(lock, "holder");
     const char *label = tn__json_text(holder, "label", "");
     const char *address = tn__json_text(holder, "address", "");
-    label = *label == '\0' && holder != NULL ? no_label : label;
     snprintf(text, size, "%s%s%s", label, *label == '\0' || *address == '\0' ? "" : " at ",
              address);
 }
@@ -70,13 +70,12 @@ static void print_time_left(char *text, size_t size, const json_t *lock)
     tn__flag_print_duration(text, size, left - left % unit);
 }
 
-static void show_lock(struct tn__table *table, const json_t *lock, const struct tn__tool_list *list,
-                      const char *in_table)
+static void show_lock(struct tn__table *table, const json_t *lock, const char *in_table)
 {
     char holder[256];
     char remaining[32];
     print_time_left(remaining, sizeof(remaining), lock);
-    print_holder(holder, sizeof(holder), lock, list->no_label);
+    print_holder(holder, sizeof(holder), lock);
     tn__table_add(table, "%s", tn__json_text(lock, "name", "?"));
     tn__table_add(table, "%s", tn__json_text(lock, "state", "?"));
     tn__table_add(table, "%s", tn__json_text(json_object_get(lock, "owner"), "name", "-"));
@@ -86,10 +85,8 @@ static void show_lock(struct tn__table *table, const json_t *lock, const struct 
     if (in_table != NULL) {
         tn__table_append(table, "%s(table %s)", *holder == '\0' ? "" : " ", in_table);
     }
-    if (list->is_complete) {
-        tn__holders_print_waiters(
-            table, lock, *holder == '\0' && in_table == NULL ? "waiting: " : "; waiting: ", ", ");
-    }
+    tn__holders_print_waiters(
+        table, lock, *holder == '\0' && in_table == NULL ? "waiting: " : "; waiting: ", ", ");
 }
 
 static void show_who(const json_t *lock)
@@ -101,7 +98,7 @@ static void show_who(const json_t *lock)
         tn__cmd_print(stdout, "%s is free, as far as this member knows\n", name);
         return;
     }
-    print_holder(holder, sizeof(holder), lock, "");
+    print_holder(holder, sizeof(holder), lock);
     if (*holder != '\0') {
         tn__cmd_print(stdout, "%s is locked by %s, through member %s", name, holder, owner);
     } else {
@@ -111,33 +108,6 @@ static void show_who(const json_t *lock)
     const char *token = tn__json_text(lock, "token_text", NULL);
     tn__cmd_print(stdout, "%s%s\n", token == NULL ? "" : "; fencing token ",
                   token == NULL ? "" : token);
-}
-
-static enum tn__answer_verdict judge_owner(const struct tn__call_answer *answer,
-                                           enum tn__answer_verdict verdict)
-{
-    bool is_owner = strcmp(tn__json_text(answer->json, "state", ""), "owned") == 0;
-    return is_owner ? verdict : TN_ANSWER_NOT_DONE;
-}
-
-/* Only the owner knows which client has the lock: look for it among the endpoints. If it is not
- * found, the first answer counts. */
-static void ask_for_owner(struct tn__tool *tool, const char *url, json_t **answer)
-{
-    const struct tn__call_request request = {.method = "GET", .path = url, .judge = judge_owner};
-    struct tn__call_answer found;
-    struct tn__call_failure failure;
-    uint32_t first = tool->caller.current;
-    if (tool->caller.nodes_count == 1 || strcmp(tn__json_text(*answer, "state", ""), "held") != 0) {
-        return;
-    }
-    if (tn__caller_send(&tool->caller, &request, &found, &failure) &&
-        judge_owner(&found, TN_ANSWER_FINAL) == TN_ANSWER_FINAL) {
-        json_decref(*answer);
-        *answer = json_incref(found.json);
-    }
-    json_decref(found.json);
-    tool->caller.current = first; /* the command goes on with that member's status */
 }
 
 /* With --table the command is about tenure's own locks, so the variable of --durable gives way. */
@@ -176,23 +146,12 @@ static int who_durable(struct tn__tool *tool)
 }
 
 /* Add the clients at other members to the answer. */
-static void complete_who(struct tn__tool *tool, const json_t *status, const char *table,
-                         const char *url, json_t **answer)
+static void complete_who(struct tn__tool *tool, const json_t *status, const char *url,
+                         json_t **answer)
 {
-    if (!tn__holders_ask_all(tool, status, url, answer)) {
-        ask_for_owner(tool, url, answer);
-    }
-    json_t *lock = *answer;
-    const char *member = tn__json_text(status, "name", "");
-    if (strcmp(tn__json_text(lock, "state", ""), "owned") == 0) {
-        member = tn__json_text(json_object_get(lock, "owner"), "name", member);
-    }
-    json_t *collected = tn__holders_collect(tool, status, lock, member, url);
-    char list_url[TN_CALL_URL_BYTES] = "/v1/leases";
-    add_query(list_url, "prefix", tool->name);
-    add_query(list_url, "table", table);
-    tn__holders_ask_owner(tool, list_url, collected, lock);
-    tn__holders_merge(lock, collected);
+    (void)tn__holders_ask_all(tool, url, answer);
+    json_t *collected = tn__holders_collect(tool, status, *answer, url);
+    tn__holders_merge(*answer, collected);
     json_decref(collected);
 }
 
@@ -212,19 +171,24 @@ static int find_lock(struct tn__tool *tool, const char *table, json_t **member, 
         return tn__tool_refused(tool, &answer);
     }
     *member = *member != NULL ? *member : tn__holders_status(tool);
-    complete_who(tool, *member, table, url, &answer.json);
+    complete_who(tool, *member, url, &answer.json);
     json_array_append_new(locks, answer.json);
     return TN_CMD_DONE;
 }
 
 /* `locks` has one entry for each table. The name is called free only if no lock of it is in use. */
-static void show_all_of_name(const json_t *locks, const json_t *durable)
+static void show_all_of_name(const json_t *locks, const json_t *durable, const json_t *status)
 {
     const json_t *first = json_array_get(locks, 0);
+    const json_t *leader = NULL; /* whose holder has the first table's lock, too */
+    for (size_t i = 1; i < json_array_size(locks); i++) {
+        const json_t *lock = json_array_get(locks, i);
+        leader = tn__is_one_leader(first, lock, status) ? lock : leader;
+    }
     bool is_free = durable == NULL;
     for (size_t i = 0; i < json_array_size(locks); i++) {
         const json_t *lock = json_array_get(locks, i);
-        if (is_unused(lock)) {
+        if (is_unused(lock) || (lock == first && leader != NULL)) {
             continue;
         }
         is_free = false;
@@ -232,6 +196,9 @@ static void show_all_of_name(const json_t *locks, const json_t *durable)
             tn__cmd_print(stdout, "table %s: ", tn__json_text(lock, "table", "?"));
         }
         show_who(lock);
+        if (lock == leader) {
+            tn__holders_print_waiters(NULL, first, "  waiting: ", "  waiting: ");
+        }
         tn__holders_print_waiters(NULL, lock, "  waiting: ", "  waiting: ");
     }
     if (is_free) {
@@ -273,7 +240,7 @@ int tn__tool_who(struct tn__tool *tool)
         }
         tn__tool_print(json_incref(lock));
     } else if (status == TN_CMD_DONE) {
-        show_all_of_name(locks, json_array_get(durable, 0));
+        show_all_of_name(locks, json_array_get(durable, 0), member);
     }
     json_decref(durable);
     json_decref(locks);
@@ -281,15 +248,14 @@ int tn__tool_who(struct tn__tool *tool)
     return status;
 }
 
-static void show_change(const struct tn__tool *tool, const char *line,
-                        void (*show_state)(const json_t *lock))
+static void show_change(const struct tn__tool *tool, const char *line)
 {
     json_t *change = tn__json_load_answer(line, strlen(line), 0);
     const char *event = tn__json_text(change, "event", "");
     if (tool->json) {
         tn__tool_print(json_incref(change));
     } else if (strcmp(event, "state") == 0) {
-        show_state(change);
+        show_who(change);
     } else if (strcmp(event, "alive") != 0 && strcmp(event, "synced") != 0) {
         const char *owner = tn__json_text(json_object_get(change, "owner"), "name", NULL);
         tn__cmd_print(stdout, "%-8s %s%s%s", event, tn__json_text(change, "name", ""),
@@ -325,7 +291,6 @@ static struct tn__http *begin_watch(struct tn__tool *tool, const char *url, int 
 /* One run of `locks`. */
 struct listing {
     struct tn__tool *tool;
-    const struct tn__tool_list *list;
     const char *in_table;   /* the current one of other_table(); NULL before these */
     json_t *status;         /* of the member that lists its own locks; NULL: none has */
     json_t *collected;      /* the clients at other members (tool_holders.h) */
@@ -343,15 +308,13 @@ static bool is_lease_of_log(const json_t *lock)
 static void list_lock(struct listing *listing, json_t *lock)
 {
     tn__holders_merge(lock, listing->collected);
-    bool is_of_other_table = listing->in_table != NULL;
-    if ((listing->list->is_complete && is_unused(lock)) ||
-        (is_of_other_table && is_lease_of_log(lock))) {
+    if (is_unused(lock) || (listing->in_table != NULL && is_lease_of_log(lock))) {
         return;
     }
     if (listing->tool->json) {
         json_array_append(listing->all, lock);
     } else {
-        show_lock(&listing->table, lock, listing->list, listing->in_table);
+        show_lock(&listing->table, lock, listing->in_table);
     }
 }
 
@@ -378,15 +341,10 @@ static int list_own_locks(struct listing *listing, const char *table, const char
         if (answer.status != 200) {
             return tn__tool_refused(tool, &answer);
         }
-        if (listing->list->is_complete && listing->collected == NULL) {
+        if (listing->collected == NULL) {
             listing->status = listing->status != NULL ? listing->status : tn__holders_status(tool);
-            asks = tn__holders_ask_all(tool, listing->status, url, &answer.json);
-            listing->collected =
-                tn__holders_collect(tool, listing->status, answer.json,
-                                    tn__json_text(listing->status, "name", ""), first_url);
-        }
-        if (listing->list->is_complete) {
-            tn__holders_ask_owners(tool, url, listing->collected, &answer.json);
+            asks = tn__holders_ask_all(tool, url, &answer.json);
+            listing->collected = tn__holders_collect(tool, listing->status, answer.json, first_url);
         }
         const json_t *page = json_object_get(answer.json, "leases");
         for (size_t i = 0; i < json_array_size(page); i++) {
@@ -412,17 +370,17 @@ static int list_own_locks(struct listing *listing, const char *table, const char
     return TN_CMD_DONE;
 }
 
-int tn__tool_list_locks(struct tn__tool *tool, const char *prefix, const struct tn__tool_list *list)
+static int list_locks(struct tn__tool *tool, const char *prefix)
 {
     const char *table = tn__flag_text(&tool->options, "table");
-    struct listing listing = {.tool = tool, .list = list, .all = json_array()};
+    struct listing listing = {.tool = tool, .all = json_array()};
     json_t *durable = json_array();
     const struct tn__column columns[] = {{"NAME", .piped_bytes = 32},
                                          {"STATE", .piped_bytes = 6},
-                                         {list->member, .piped_bytes = 16},
+                                         {"MEMBER", .piped_bytes = 16},
                                          {"TOKEN", .piped_bytes = 20},
                                          {"LEFT", .piped_bytes = 8},
-                                         {.title = list->holder},
+                                         {.title = "LOCKED BY"},
                                          {0}};
     if (!tool->json) {
         tn__table_init(&listing.table, columns);
@@ -433,7 +391,7 @@ int tn__tool_list_locks(struct tn__tool *tool, const char *prefix, const struct 
         listing.in_table = other_table(tool, listing.status, i);
         status = list_own_locks(&listing, listing.in_table, prefix);
     }
-    if (status == TN_CMD_DONE && list->is_complete && table == NULL) {
+    if (status == TN_CMD_DONE && table == NULL) {
         status = tn__queue_find(tool, prefix == NULL ? "" : prefix, true, listing.status, durable);
     }
     if (!tool->json) {
@@ -443,8 +401,7 @@ int tn__tool_list_locks(struct tn__tool *tool, const char *prefix, const struct 
         tn__table_print(&listing.table);
     }
     if (tool->json && status == TN_CMD_DONE) {
-        tn__tool_print(json_pack("{s:O, s:O*}", list->field, listing.all, "durable",
-                                 list->is_complete ? durable : NULL));
+        tn__tool_print(json_pack("{s:O, s:O}", "locks", listing.all, "durable", durable));
     }
     json_decref(durable);
     json_decref(listing.all);
@@ -453,8 +410,7 @@ int tn__tool_list_locks(struct tn__tool *tool, const char *prefix, const struct 
     return status;
 }
 
-int tn__tool_watch_locks(struct tn__tool *tool, const char *prefix,
-                         void (*show_state)(const json_t *lock))
+static int watch_locks(struct tn__tool *tool, const char *prefix)
 {
     const struct tn__flags *options = &tool->options;
     int status = TN_CMD_DONE;
@@ -481,7 +437,7 @@ int tn__tool_watch_locks(struct tn__tool *tool, const char *prefix,
                                                                 : node->why);
             break;
         }
-        show_change(tool, line, show_state);
+        show_change(tool, line);
     }
     free(line);
     if (status == TN_CMD_DONE && tool->json) {
@@ -502,7 +458,7 @@ int tn__tool_locks(struct tn__tool *tool)
                              "NAME/");
     }
     if (tn__flag_switch(&tool->options, "watch")) {
-        return tn__tool_watch_locks(tool, prefix, show_who);
+        return watch_locks(tool, prefix);
     }
     if (tool->name != NULL && prefix == NULL) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
@@ -510,10 +466,5 @@ int tn__tool_locks(struct tn__tool *tool)
                              "--prefix",
                              tool->name);
     }
-    static const struct tn__tool_list list = {.field = "locks",
-                                              .member = "MEMBER",
-                                              .holder = "LOCKED BY",
-                                              .no_label = "",
-                                              .is_complete = true};
-    return tn__tool_list_locks(tool, prefix, &list);
+    return list_locks(tool, prefix);
 }

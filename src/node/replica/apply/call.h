@@ -59,7 +59,6 @@ struct tn__call {
     uint8_t conflicts;   /* N7: so far */
     int16_t cause;       /* for the result: a fault of this member, or TN_OK */
     int32_t error;       /* CANCELLING: if the machine drops the call; after it: the outcome */
-    tn_time waits_until; /* for the feature level, at the latest; 0: it has not waited */
     uint64_t number;
     uint64_t slot;        /* 0: not known */
     tn_time committed_at; /* when the executor was given its entry; 0: not yet */

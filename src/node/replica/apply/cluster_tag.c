@@ -25,10 +25,3 @@ uint32_t tn__replica_cluster_tag(const struct tn__replica *replica)
     }
     return roster->founded > 1 ? tag_of_id(roster->cluster_id, sizeof(roster->cluster_id)) : 0;
 }
-
-bool tn__replica_awaits_tags(const struct tn__replica *replica)
-{
-    return tn__replica_level(replica) < TN_FEATURE_TAGGED_IDS &&
-           replica->levels.known >= TN_FEATURE_TAGGED_IDS && tn__replica_is_alone(replica) &&
-           tn__replica_cluster_tag(replica) != 0;
-}

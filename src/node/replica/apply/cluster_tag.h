@@ -1,8 +1,8 @@
 /* Once-only ids (N4) and leader versions (S1) are slots, until the cluster may have lost some.
  *
  * A recovery, a restore and an accepted loss (W3) take a log back, so that it uses slots again. The
- * data may have no trace of the lost ones, while clients still have them as ids and versions. From
- * feature level 6 on, the registrations and leader records of such a cluster carry a *cluster tag*.
+ * data may have no trace of the lost ones, while clients still have them as ids and versions. So
+ * the registrations and leader records of such a cluster carry a *cluster tag*.
  * With a tag, they give numbers above all slots (once_id.h, tn__leader_version()). The tag is in
  * the log, so that a replay in a later cluster gives the same numbers.
  *
@@ -10,9 +10,7 @@
  *   a recovery, a restore  the roster                             the random id of the cluster
  *   an accepted loss       a mark of the single member; from the  the random id of each start, as
  *                          first admission on, the roster         the cluster keeps its id
- *
- * Each of these begins with a single member, which may start below level 6. Until it has raised the
- * level, it proposes no registration and no leader record, and admits no member. */
+ */
 #ifndef TN_REPLICA_CLUSTER_TAG_H
 #define TN_REPLICA_CLUSTER_TAG_H
 
@@ -22,8 +20,5 @@ bool tn__replica_has_accepted_loss(const struct tn__replica *replica);
 
 /* 0: the cluster has lost no slots. */
 uint32_t tn__replica_cluster_tag(const struct tn__replica *replica);
-
-/* Is this a single member that needs a tag, and is about to raise its level so far? */
-bool tn__replica_awaits_tags(const struct tn__replica *replica);
 
 #endif

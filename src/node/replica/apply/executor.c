@@ -138,7 +138,8 @@ static bool run_machine(struct tn__executor *executor, const struct call *call, 
     int result = machine->execute(machine->data, &execution);
     if (result == TN_EXECUTE_UNKNOWN) {
         tn__executor_halt(executor, TN_HALT_VALUE);
-    } else if (result == TN_EXECUTE_RETRY) {
+    } else if (tn__execute_asks_for_retry(result)) {
+        executor->retry_result = result;
         executor->retries += 1;
         atomic_fetch_add_explicit(&executor->retries_all, 1, memory_order_relaxed);
     } else {
@@ -168,15 +169,8 @@ static bool give_to_machine(struct tn__executor *executor, const struct call *ca
     if (place < executor->options.machines_count) {
         return run_machine(executor, call, place);
     }
-    if (executor->options.waits_for_machines) {
-        tn__executor_halt(executor, TN_HALT_MACHINE);
-        return false;
-    }
-    outcome->answer = TN__LOG_ANSWER_NO_MACHINE;
-    if (atomic_load_explicit(&executor->passed_over, memory_order_relaxed) == 0) {
-        atomic_store_explicit(&executor->passed_over, call->slot, memory_order_relaxed);
-    }
-    return true;
+    tn__executor_await_machine(executor, call->envelope.machine);
+    return false;
 }
 
 static bool execute_new(struct tn__executor *executor, const struct call *call,
@@ -292,7 +286,7 @@ static struct tn__executed_voters shown_voters(const struct tn__executor *execut
     return voters;
 }
 
-void tn__executor_show_standing(struct tn__executor *executor, uint64_t slot)
+void tn__executor_show_standing(struct tn__executor *executor)
 {
     const struct tn_log_configurations *configurations = &executor->state.configurations;
     const struct tn_log_configuration *last = &configurations->list[configurations->count - 1];
@@ -304,9 +298,7 @@ void tn__executor_show_standing(struct tn__executor *executor, uint64_t slot)
     voters.version = last->version;
     memcpy(&word, &voters, sizeof(word));
     atomic_store(&executor->voters, word);
-    if ((uint8_t)atomic_load(&executor->level) != executor->state.level) {
-        atomic_store(&executor->level, slot << 8 | executor->state.level);
-    }
+    atomic_store(&executor->level, executor->state.level);
 }
 
 struct tn__executed_voters tn__executor_standing(const struct tn__executor *executor,
@@ -317,9 +309,7 @@ struct tn__executed_voters tn__executor_standing(const struct tn__executor *exec
     tn_maybe(tn__executor_leader(executor, &standing->leader) != 0);
     standing->loads = executor->loading.count;
     standing->is_loading = executor->loading.is_under_way;
-    uint64_t level = atomic_load(&executor->level);
-    standing->level = (uint8_t)level;
-    standing->level_slot = level >> 8;
+    standing->level = atomic_load(&executor->level);
     return shown_voters(executor);
 }
 
@@ -450,8 +440,7 @@ static bool execute_entry(struct tn__executor *executor, struct tn__executor_ite
         (entry->value.handle != 0 && !execute_payload(executor, &entry->value, &call, &outcome))) {
         return false;
     }
-    item->is_skipped =
-        outcome.answer != TN__LOG_ANSWER_EXECUTED && outcome.answer != TN__LOG_ANSWER_NO_MACHINE;
+    item->is_skipped = outcome.answer != TN__LOG_ANSWER_EXECUTED;
     if (call.envelope.prepared_for != 0 && call.slot > executor->options.committed) {
         item->is_attempt = true;
         item->has_conflict = outcome.answer == TN__LOG_ANSWER_CONFLICT;
@@ -459,7 +448,7 @@ static bool execute_entry(struct tn__executor *executor, struct tn__executor_ite
     }
     tn__system_state_advance(&executor->state, entry);
     if (entry->value.kind == TN_LOG_VALUE_CONFIGURATION || executor->state.level != level) {
-        tn__executor_show_standing(executor, entry->slot);
+        tn__executor_show_standing(executor);
     }
     uint64_t before = atomic_load_explicit(&executor->executed_bytes, memory_order_relaxed);
     atomic_store_explicit(&executor->executed_bytes, before + ENTRY_BYTES + entry->value.bytes,
@@ -479,7 +468,7 @@ void tn__executor_begin_checkpoint(struct tn__executor *executor)
     }
     tn_assert(executor->state.slot == tn__executor_executed(executor));
     tn_assert(executor->state.slot >= executor->ahead_upto);
-    if (tn__executor_passed_over(executor) != 0) { /* since the loop has looked */
+    if (tn__executor_missing_machine(executor) != 0) { /* since the loop has looked */
         tn__checkpoints_refuse(&executor->checkpoints, TN_ERROR_NOT_FOUND);
     } else if (tn__executor_halted(executor) == TN_HALT_DIFFERS) {
         tn__checkpoints_refuse(&executor->checkpoints, TN_ERROR_DAMAGED);

@@ -37,11 +37,11 @@
  * before. After TN_EXECUTOR_STUCK_NS of such failures it is *stuck*. Only a failure shows that, so
  * a long execution or load is not stuck.
  *
- * Halting (enum tn_halt). The executor skips nothing that it does not know. It halts before that
- * slot for good: it executes nothing more, loads no checkpoint, and answers no read. It also halts
- * if a machine has covered slots that the log did not have at the opening, as that state is of
- * another log. A read or a call shows that, as its slot is at or behind all that were committed
- * before it.
+ * Halting (enum tn_halt). The executor skips nothing that it does not know, and nothing for a
+ * machine that it lacks. It halts before that slot for good: it executes nothing more, loads no
+ * checkpoint, and answers no read. It also halts if a machine has covered slots that the log did
+ * not have at the opening, as that state is of another log. A read or a call shows that, as its
+ * slot is at or behind all that were committed before it.
  *
  * A machine with commit() has its values answered in runs (executor_commit.c). A machine with files
  * is left out of checkpoints (executor_files.c). A witness executes nothing (executor_position.c).
@@ -97,7 +97,6 @@ enum tn__log_answer {
                                 refused */
     TN__LOG_ANSWER_NOT_LEADER,   /* S2: the leader that the request is for does not lead any more:
                                 refused */
-    TN__LOG_ANSWER_NO_MACHINE,   /* committed, but no machine of that id is registered here */
     TN__LOG_ANSWER_READ,         /* a read: `slot` is executed, and no execution runs now */
     TN__LOG_ANSWER_LATER,        /* no answer yet: the machine has asked for a retry, or halts.
                                 `context_of` is called again before an answer */
@@ -109,7 +108,6 @@ enum tn__log_answer {
 struct tn__executor_options {
     uint32_t group;
     tn_node_id node;
-    bool waits_for_machines; /* halt at what is for a machine that is not here */
     bool is_witness;         /* it has no machines, and gets no entries */
     bool is_unverified;      /* a machine's own state may be a former cluster's (foreign_state.h) */
     bool halts_if_different; /* C5: it is the key-value store */
@@ -232,7 +230,7 @@ struct tn__executor_run {
     bool is_possible;  /* a machine of the group has commit() */
     uint32_t failures; /* how often the run could not end */
     uint32_t failed_machine;
-    int error; /* what the last commit() that failed has returned; 0: none has in this run */
+    int error; /* of the last commit() or repeated execute() that failed; 0: none in this run */
     struct tn__executor_place first;
     struct tn__buffer results;         /* of the items with a caller, in their order */
     uint64_t stored[TN_MACHINES_MAX];  /* the machine has committed its values up to this slot */
@@ -285,7 +283,6 @@ struct tn__executor {
     /* The executor writes these. */
     _Atomic uint64_t taken;
     _Atomic uint64_t executed;       /* the last slot */
-    _Atomic uint64_t passed_over;    /* the first slot for a machine that is not here; 0: none */
     _Atomic uint64_t executed_bytes; /* of the log, since the start */
     _Atomic uint64_t executed_ns;    /* what a replay of those bytes would take */
     _Atomic uint64_t retries_all;    /* of all slots */
@@ -294,10 +291,11 @@ struct tn__executor {
     _Atomic uint8_t stalled;         /* enum tn__retry_state */
     _Atomic uint64_t leader;         /* by the log: its node * TN_LEADER_NODE_ONE + its version */
     _Atomic uint64_t leader_token;   /* 0: there is none, or `leader` changes now */
-    _Atomic uint64_t level;          /* the slot that has brought it * 256, and the level */
+    _Atomic uint32_t level;          /* the group's feature level */
     _Atomic uint64_t voters;         /* the bytes of struct tn__executed_voters */
     struct tn__executor_place next;
     uint32_t retries;   /* of the next slot */
+    int retry_result;   /* what execute() has returned last; valid while `retries` is not 0 */
     bool has_used_disk; /* the last tn__executor_run() has saved, sent or loaded a checkpoint */
     tn_time delay;
     tn_time retry_at;
@@ -321,6 +319,7 @@ struct tn__executor {
     struct tn__state_check check; /* the loop's */
     _Atomic bool removes;         /* G10: the loop sets it, and the executor clears it when done */
     _Atomic int removal_error;    /* why the checkpoint could not be removed; 0: it was */
+    _Atomic uint32_t missing;     /* the id of the machine that the executor waits for; 0: none */
 };
 
 /* Of the last configuration that is executed. */
@@ -335,6 +334,17 @@ struct tn__executed_voters {
 
 /* Is the execution of this value by the machine with this `data` sure to be short? */
 typedef bool tn__is_brief(void *data, const void *bytes, size_t count);
+
+/* Does this result of execute() ask for a retry? The three errors are faults of one member. Any
+ * other number counts as executed, because stored logs rely on that. */
+static inline bool tn__execute_asks_for_retry(int result)
+{
+    return result == TN_EXECUTE_RETRY || result == TN_ERROR_IO || result == TN_ERROR_DISK_FULL ||
+           result == TN_ERROR_NO_MEMORY;
+}
+
+/* The name of a result that does not count as executed. */
+const char *tn__execute_result_name(int result);
 
 /* ---- Life ------------------------------------------------------------------------------------ */
 
@@ -392,9 +402,6 @@ bool tn__executor_wants_checkpoint(struct tn__executor *executor, struct tn__che
 
 /* A checkpoint was begun, and can be saved now: have tn__checkpoints_save() called. */
 bool tn__executor_may_save(struct tn__executor *executor);
-
-/* Does each machine save, or have covered()? Then the program may truncate the log [any]. */
-bool tn__executor_can_truncate(const struct tn__executor *executor);
 
 /* K2: can all machines go on from a checkpoint? One without load() needs a state that is ahead of
  * this member's log. */
@@ -519,12 +526,6 @@ uint64_t tn__executor_version(const struct tn__executor *executor, uint64_t toke
 struct tn__executed_voters tn__executor_standing(const struct tn__executor *executor,
                                                  struct tn__standing *standing);
 
-/* Does the once-only table have a client? [any] */
-static inline bool tn__executor_has_clients(const struct tn__executor *executor)
-{
-    return atomic_load_explicit(&executor->clients, memory_order_relaxed) != 0;
-}
-
 /* Has a machine failed at one slot for TN_EXECUTOR_STUCK_NS? [any] */
 static inline bool tn__executor_is_stuck(const struct tn__executor *executor)
 {
@@ -540,9 +541,9 @@ enum tn_halt tn__executor_halted(const struct tn__executor *executor);
 /* The error of calls and reads after the halt. TN_OK: it has not halted [any]. */
 int tn__executor_error(const struct tn__executor *executor);
 
-/* The first slot that was passed over, as no machine of its id is registered here; 0: none. A
- * restart with that machine needs the log [any]. */
-uint64_t tn__executor_passed_over(const struct tn__executor *executor);
+/* The id of a machine that the log or the checkpoint needs, and that is not registered here; 0:
+ * none. A new checkpoint could lose that machine's state, so none is made [any]. */
+uint32_t tn__executor_missing_machine(const struct tn__executor *executor);
 
 /* For the simulator: the item `ahead` of the first one that is not answered, or NULL. */
 struct tn__executor_item *tn__executor_look(struct tn__executor *executor, uint32_t ahead);
@@ -555,8 +556,8 @@ void tn__executor_halt(struct tn__executor *executor, enum tn_halt reason);
 /* The machines, as a checkpoint is loaded into them. */
 struct tn__checkpoint_target tn__executor_target(struct tn__executor *executor);
 
-/* A checkpoint was loaded. `is_foreign`: it has a machine that is not registered here. */
-void tn__executor_note_foreign(struct tn__executor *executor, bool is_foreign);
+/* Halt, because the machine with this id is not registered here. */
+void tn__executor_await_machine(struct tn__executor *executor, uint32_t id);
 
 /* A machine can't do its work now: when to try again. Each time the wait is longer. */
 tn_time tn__executor_put_off(struct tn__executor *executor, tn_time now);
@@ -564,8 +565,8 @@ tn_time tn__executor_put_off(struct tn__executor *executor, tn_time now);
 /* The item at this place, which must have been put. Moves the place to the item's block. */
 struct tn__executor_item *tn__executor_item_at(struct tn__executor_place *place);
 
-/* Can a checkpoint be made of all machines? `truncates`: one with covered() need not save [any]. */
-bool tn__executor_saves_all(const struct tn__executor *executor, bool truncates);
+/* Can a checkpoint be made of all machines [any]? */
+bool tn__executor_saves_all(const struct tn__executor *executor);
 
 /* What the machine gets for a value, but for the fields about this member's call. */
 struct tn_execution tn__executor_execution(struct tn__executor *executor,
@@ -619,8 +620,8 @@ void tn__executor_check_reads(const struct tn__executor *executor);
 
 /* Let other threads see the leader of the system state. */
 void tn__executor_show_leader(struct tn__executor *executor);
-/* The same of its voters and its level. `slot`: that has changed it; 0: it is another state. */
-void tn__executor_show_standing(struct tn__executor *executor, uint64_t slot);
+/* The same of its voters and its level. */
+void tn__executor_show_standing(struct tn__executor *executor);
 
 /* ---- Checking -------------------------------------------------------------------------------- */
 

@@ -99,7 +99,8 @@ static void execute_again(struct tn__executor *executor, uint32_t place)
         execution.feature_level = item->level;
         execution.retries = run->failures;
         int result = machine->execute(machine->data, &execution);
-        if (result == TN_EXECUTE_RETRY || result == TN_EXECUTE_UNKNOWN) {
+        if (tn__execute_asks_for_retry(result) || result == TN_EXECUTE_UNKNOWN) {
+            run->error = result < 0 ? result : run->error;
             return;
         }
         run->applied[place] = item->entry.slot;

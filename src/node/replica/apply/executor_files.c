@@ -101,9 +101,8 @@ enum tn__export_verdict tn__executor_may_export(void *context, uint64_t above)
     }
     uint64_t log_end = tn__larger(executor->state.slot, atomic_load(&executor->files.log_end));
     bool is_whole = executor->run.machines == 0 && executor->ahead_upto <= log_end &&
-                    tn__executor_passed_over(executor) == 0 &&
                     tn__executor_halted(executor) == TN_HALT_NONE &&
-                    tn__executor_saves_all(executor, false);
+                    tn__executor_saves_all(executor);
     return is_whole && executor->state.slot > above ? TN_EXPORT_POSSIBLE : TN_EXPORT_IMPOSSIBLE;
 }
 

@@ -119,12 +119,14 @@ static int load(struct tn__executor *executor, struct tn_checkpoint *from,
     tn__system_state_free(&executor->state);
     executor->state = *state;
     tn__executor_show_leader(executor);
-    tn__executor_show_standing(executor, 0);
+    tn__executor_show_standing(executor);
     loading->bytes = tn__checkpoint_bytes(from);
     loading->found = (struct tn_log_recovered){.committed = state->slot,
                                                .checksum = state->checksum,
                                                .configurations = state->configurations};
-    tn__executor_note_foreign(executor, target.is_foreign);
+    if (target.is_foreign) {
+        tn__executor_await_machine(executor, target.foreign_machine);
+    }
     atomic_store_explicit(&executor->clients, state->once.count, memory_order_relaxed);
     atomic_store_explicit(&executor->stalled, TN_RETRY_NONE, memory_order_relaxed);
     atomic_store_explicit(&executor->executed, state->slot, memory_order_release);

@@ -145,7 +145,7 @@ int tn__executor_new(struct tn__executor **executor, const struct tn__executor_o
     made->state = *options->state;
     made->clients = made->state.once.count;
     tn__executor_show_leader(made);
-    tn__executor_show_standing(made, 0);
+    tn__executor_show_standing(made);
     made->options.state = NULL;
     *executor = made;
     return TN_OK;
@@ -161,13 +161,10 @@ struct tn__checkpoint_target tn__executor_target(struct tn__executor *executor)
                                           .given = executor->given};
 }
 
-void tn__executor_note_foreign(struct tn__executor *executor, bool is_foreign)
+void tn__executor_await_machine(struct tn__executor *executor, uint32_t id)
 {
-    atomic_store_explicit(&executor->passed_over, is_foreign ? executor->state.slot : 0,
-                          memory_order_relaxed);
-    if (is_foreign && executor->options.waits_for_machines) {
-        tn__executor_halt(executor, TN_HALT_MACHINE);
-    }
+    atomic_store(&executor->missing, id); /* first, so that a report of the halt has it */
+    tn__executor_halt(executor, TN_HALT_MACHINE);
 }
 
 int tn__executor_load(struct tn__executor *executor, struct tn_checkpoint *from, uint32_t *machine)
@@ -182,7 +179,9 @@ int tn__executor_load(struct tn__executor *executor, struct tn_checkpoint *from,
     int error = tn__checkpoints_load(from, &target);
     *machine = target.machine;
     executor->positions.holders = target.holders;
-    tn__executor_note_foreign(executor, target.is_foreign);
+    if (target.is_foreign) {
+        tn__executor_await_machine(executor, target.foreign_machine);
+    }
     for (uint32_t i = 0; i < executor->options.machines_count; i++) {
         if (executor->given[i] > executor->state.slot) { /* K6: it was sent ahead of the log */
             note_covered(executor, i, executor->given[i]);
@@ -481,33 +480,27 @@ void tn__executor_loaded(struct tn__executor *executor, const struct tn_log_entr
 
 /* ---- Checkpoints ----------------------------------------------------------------------------- */
 
-bool tn__executor_saves_all(const struct tn__executor *executor, bool truncates)
+bool tn__executor_saves_all(const struct tn__executor *executor)
 {
-    uint32_t level = (uint8_t)atomic_load(&executor->level);
+    uint32_t level = atomic_load(&executor->level);
     for (uint32_t i = 0; i < executor->options.machines_count; i++) {
         const struct tn_state_machine *machine = &executor->machines[i];
-        if (!tn__machine_saves(machine) && !tn__machine_uses_files(machine, level) &&
-            !(truncates && machine->covered != NULL)) {
+        if (!tn__machine_saves(machine) && !tn__machine_uses_files(machine, level)) {
             return false;
         }
     }
     return true;
 }
 
-bool tn__executor_can_truncate(const struct tn__executor *executor)
-{
-    return tn__executor_saves_all(executor, true);
-}
-
 /* Why the group makes none. */
 static enum tn_checkpoint_obstacle find_obstacle(const struct tn__executor *executor)
 {
-    if (!tn__executor_saves_all(executor, executor->checkpoints.truncated != 0)) {
+    if (!tn__executor_saves_all(executor)) {
         return TN_CHECKPOINT_NO_SAVE;
     }
-    return tn__executor_passed_over(executor) != 0 ? TN_CHECKPOINT_NO_MACHINE
-           : executor->checkpoints.error != TN_OK  ? TN_CHECKPOINT_FAILED
-                                                   : TN_CHECKPOINT_NO_OBSTACLE;
+    return tn__executor_missing_machine(executor) != 0 ? TN_CHECKPOINT_NO_MACHINE
+           : executor->checkpoints.error != TN_OK      ? TN_CHECKPOINT_FAILED
+                                                       : TN_CHECKPOINT_NO_OBSTACLE;
 }
 
 bool tn__executor_wants_checkpoint(struct tn__executor *executor, struct tn__checkpoint_poll *poll)
@@ -611,9 +604,9 @@ int tn__executor_error(const struct tn__executor *executor)
                                                               : TN_ERROR_VERSION;
 }
 
-uint64_t tn__executor_passed_over(const struct tn__executor *executor)
+uint32_t tn__executor_missing_machine(const struct tn__executor *executor)
 {
-    return atomic_load_explicit(&executor->passed_over, memory_order_relaxed);
+    return atomic_load(&executor->missing);
 }
 
 uint64_t tn__executor_leader(const struct tn__executor *executor, tn_node_id *node)

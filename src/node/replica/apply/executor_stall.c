@@ -4,7 +4,14 @@
 #include "common/base/assert.h"
 #include "common/base/text.h"
 
-/* The id of the machine that has returned TN_EXECUTE_RETRY for the next item. */
+const char *tn__execute_result_name(int result)
+{
+    return result == TN_EXECUTE_RETRY     ? "TN_EXECUTE_RETRY"
+           : result == TN_EXECUTE_UNKNOWN ? "TN_EXECUTE_UNKNOWN"
+                                          : tn_err_name(result);
+}
+
+/* The id of the machine that has asked for a retry of the next item. */
 static uint32_t retried_machine(struct tn__executor *executor)
 {
     const struct tn_log_value *value = &tn__executor_item_at(&executor->next)->entry.value;
@@ -22,6 +29,7 @@ bool tn__executor_describe_stall(struct tn__executor *executor, char *why, size_
     }
     uint32_t id;
     int error = tn__executor_load_error(executor, &id);
+    int result = TN_EXECUTED; /* of execute() */
     const char *action = "load a checkpoint that has";
     if (executor->run.machines != 0) {
         id = executor->run.failed_machine;
@@ -29,6 +37,7 @@ bool tn__executor_describe_stall(struct tn__executor *executor, char *why, size_
         action = "commit";
     } else if (executor->retries > 0) {
         id = retried_machine(executor);
+        result = executor->retry_result;
         action = "execute";
     }
     uint32_t place = tn__executor_find_machine(executor, id);
@@ -36,14 +45,19 @@ bool tn__executor_describe_stall(struct tn__executor *executor, char *why, size_
         return false; /* no machine has failed */
     }
     const char *reason = tn__machine_reason(&executor->machines[place], executor->options.group);
-    if (reason == NULL) {
-        reason = error == TN_OK            ? "it returns TN_EXECUTE_RETRY"
-                 : error == TN_ROLLED_BACK ? "it rolls back"
-                                           : tn_strerror(error);
-    }
     struct tn__text text;
     tn__text_init(&text, why, why_size);
-    tn__text_add(&text, "state machine %u is stuck at this member, and cannot %s slot %llu: %s", id,
-                 action, (unsigned long long)tn__executor_executed(executor) + 1, reason);
+    tn__text_add(&text, "state machine %u is stuck at this member, and cannot %s slot %llu: ", id,
+                 action, (unsigned long long)tn__executor_executed(executor) + 1);
+    if (result < 0) {
+        tn__text_add(&text, "it returns %s: %s", tn__execute_result_name(result),
+                     reason != NULL ? reason : tn_strerror(result));
+    } else {
+        tn__text_add(&text, "%s",
+                     reason != NULL            ? reason
+                     : error == TN_OK          ? "it returns TN_EXECUTE_RETRY"
+                     : error == TN_ROLLED_BACK ? "it rolls back"
+                                               : tn_strerror(error));
+    }
     return true;
 }

@@ -15,7 +15,7 @@
  * attempts. Otherwise it would use them all up before a distant member has seen the first conflict.
  *
  * No safety rule depends on turns. Each member measures their time on its own, so members may
- * disagree for a moment. A member of release 0.4.0 gets turns, but does not wait for others.
+ * disagree for a moment.
  *
  * Invariant: of the members that wait for a machine, the first one is in the state TURN, and all
  * others are QUEUED. */

@@ -10,9 +10,6 @@
 /* How long a call is PARKED. */
 #define PARKED_NS (20 * TN_MILLISECOND)
 
-/* The longest wait of a call for the feature level. */
-#define LEVEL_PATIENCE_NS (5 * TN_SECOND)
-
 /* A call that has stood in its slot for so long has the slot filled. */
 #define RESOLVE_NS TN_SECOND
 
@@ -214,17 +211,6 @@ void tn__proposals_cancel(struct tn__proposals *proposals, struct tn__call *call
 
 /* ---- Proposing ------------------------------------------------------------------------------- */
 
-/* N8: is a call for this machine PARKED that was never proposed, as it waits for the level? */
-static bool awaits_level(const struct tn__proposals *proposals, uint32_t machine)
-{
-    const struct tn__call *call = proposals->lists[TN_CALL_PARKED].last;
-    while (call != NULL && (call->number != 0 || call->prepared.block != NULL ||
-                            call->envelope.machine != machine)) {
-        call = call->previous;
-    }
-    return call != NULL;
-}
-
 void tn__proposals_submit(struct tn__proposals *proposals, struct tn__call *call)
 {
     tn_assert(call->place == TN_CALL_OUT && call->number == 0 && call->ended != NULL);
@@ -232,49 +218,15 @@ void tn__proposals_submit(struct tn__proposals *proposals, struct tn__call *call
     tn_assert(call->envelope.restart_word == proposals->options.restart_word);
     bool is_prepared = call->prepared_bytes_max != 0;
     bool is_reserved = tn__machine_turns_is_reserved(&proposals->turns, call->envelope.machine);
-    bool is_behind = awaits_level(proposals, call->envelope.machine);
     move_call(proposals, call,
               is_prepared   ? TN_CALL_WAITING
               : is_reserved ? TN_CALL_HELD
-              : is_behind   ? TN_CALL_PARKED
                             : TN_CALL_GATHERED);
     proposals->ready |= is_prepared ? (1U << call->machine) & ~proposals->busy : 0;
     if (proposals->refusal != TN_OK) {
         end_proposal(proposals, call, proposals->refusal);
     } else if (call->deadline < proposals->deadline) {
         proposals->deadline = call->deadline;
-    }
-}
-
-/* Half of the time is left for the proposal, as the id may be one that this member has not seen
- * registered yet. */
-void tn__proposals_await_level(struct tn__proposals *proposals, tn_time now)
-{
-    bool has_parked = false;
-    struct tn__call *call = proposals->lists[TN_CALL_GATHERED].first;
-    while (call != NULL) {
-        struct tn__call *next = call->next;
-        if (call->envelope.sequence == 1 && call->waits_until == 0 && call->deadline > now) {
-            call->waits_until = now + tn__smaller((call->deadline - now) / 2, LEVEL_PATIENCE_NS);
-        }
-        if (now < call->waits_until ||
-            (has_parked && awaits_level(proposals, call->envelope.machine))) {
-            has_parked = true;
-            park(proposals, call, now);
-        }
-        call = next;
-    }
-}
-
-void tn__proposals_await_tags(struct tn__proposals *proposals, tn_time now)
-{
-    struct tn__call *call = proposals->lists[TN_CALL_GATHERED].first;
-    while (call != NULL) {
-        struct tn__call *next = call->next;
-        if (call->envelope.cluster_tag != 0) {
-            park(proposals, call, now);
-        }
-        call = next;
     }
 }
 
@@ -686,12 +638,7 @@ static void gather_parked(struct tn__proposals *proposals, tn_time now)
     struct tn__call *call = proposals->lists[TN_CALL_PARKED].first;
     while (call != NULL) {
         struct tn__call *next = call->next;
-        if (call->prepared.block != NULL && proposals->level < TN_FEATURE_PREPARED_VALUES) {
-            tn_time timeout = call->deadline - call->begun_at;
-            if (now >= call->begun_at + tn__smaller(timeout / 2, LEVEL_PATIENCE_NS)) {
-                end_proposal(proposals, call, TN_ERROR_VERSION);
-            }
-        } else if (payload_block(call)->held == 0) {
+        if (payload_block(call)->held == 0) {
             move_call(proposals, call, TN_CALL_GATHERED);
         }
         call = next;

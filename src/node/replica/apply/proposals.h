@@ -10,8 +10,7 @@
  *   GIVEN       The machine has the call: it waits, was forwarded, or stands in `slot`. After a
  *               second there, the leader is asked to fill that slot.
  *   PARKED      No leader took the call, or its one slot has another value. It is proposed again
- *               after 20 ms, or when the role of this member changes. A call that waits for the
- *               feature level is here, too, and so are the later calls for its machine (N8).
+ *               after 20 ms, or when the role of this member changes.
  *   QUEUED      The executor has the call, and answers it (call.h).
  *   CANCELLING  The machine is asked to drop the call. If it does, the call was not chosen.
  *
@@ -122,13 +121,6 @@ void tn__proposals_init(struct tn__proposals *proposals,
 
 /* A new call, with one reference, which is the object's from here on. */
 void tn__proposals_submit(struct tn__proposals *proposals, struct tn__call *call);
-
-/* The group would refuse a chosen once-only id now, but a new cluster reaches the level for it in a
- * moment. Park the gathered calls that may have such an id, each for a limited time. */
-void tn__proposals_await_level(struct tn__proposals *proposals, tn_time now);
-
-/* The feature level is about to allow tags (cluster_tag.h). Park the gathered calls with one. */
-void tn__proposals_await_tags(struct tn__proposals *proposals, tn_time now);
 
 /* A preparation has ended, maybe after its call. `value` is read if `error` is TN_OK. */
 void tn__proposals_prepared(struct tn__proposals *proposals, struct tn__call *call, int error,

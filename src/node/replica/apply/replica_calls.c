@@ -584,13 +584,6 @@ uint32_t tn__replica_turn_end(struct tn__replica *replica, bool waits, tn_time n
     }
     while ((group = tn__sweep_next(&replica->sweep)) != NULL) {
         group->proposals->level = tn__replica_level(replica);
-        if (group->proposals->level < TN_FEATURE_CHOSEN_IDS &&
-            !tn__executor_has_clients(group->executor)) {
-            tn__proposals_await_level(group->proposals, replica->now);
-        }
-        if (tn__replica_awaits_tags(replica)) {
-            tn__proposals_await_tags(group->proposals, replica->now);
-        }
         assigned += tn__proposals_flush(group->proposals);
         tn__replica_follow(replica, group);
     }

@@ -43,7 +43,7 @@ static bool knows_commit_index(const struct tn__replica_group *group)
 static tn_member_set find_awaited_informants(const struct tn__replica_group *group)
 {
     const struct tn__replica *replica = group->replica;
-    if (group->executor->replay.has_end || tn__replica_level(replica) < TN_FEATURE_GROUP_REPORTS) {
+    if (group->executor->replay.has_end) {
         return 0;
     }
     tn_member_set awaited = tn__replica_view(replica).connected & ~find_informants(group) &

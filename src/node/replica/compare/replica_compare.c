@@ -120,8 +120,8 @@ static bool may_propose_digests(struct tn__replica_group *group, const struct tn
 {
     const struct tn__replica *replica = group->replica;
     struct tn__state_check *check = &group->executor->check;
-    if (replica->now < check->propose_at || tn__replica_level(replica) < TN_FEATURE_DIGESTS ||
-        replica->disk != TN_LOG_DISK_SOUND || group->proposals->refusal != TN_OK ||
+    if (replica->now < check->propose_at || replica->disk != TN_LOG_DISK_SOUND ||
+        group->proposals->refusal != TN_OK ||
         (status->mode == TN_LOG_MODE_LEASED && status->leader == 0)) {
         return false;
     }
@@ -347,9 +347,6 @@ int tn__replica_compare(struct tn__replica *replica, uint32_t key, tn_time now, 
     }
     if (all_full_members(group).count < 2) {
         return TN_ERROR_NOT_FOUND;
-    }
-    if (tn__replica_level(replica) < TN_FEATURE_DIGESTS) {
-        return TN_ERROR_VERSION;
     }
     tn_log_status(group->log, now, &status);
     *after = tn__larger(status.committed, status.ahead);

@@ -32,3 +32,28 @@ struct tn__backup_plan tn__backup_space_plan(const struct tn__backup_space *spac
         .delete_bytes = helps ? tn__smaller(for_data, space->old_bytes) : 0,
         .missing_bytes = space->has_data ? for_both - space->old_bytes : 0};
 }
+
+int tn__backup_entry_compare(const void *one, const void *other)
+{
+    const struct tn__backup_entry *a = one;
+    const struct tn__backup_entry *b = other;
+    if (a->is_ahead != b->is_ahead) {
+        return a->is_ahead ? -1 : 1;
+    }
+    return (a->made_at > b->made_at) - (a->made_at < b->made_at);
+}
+
+/* If only some backups of another cluster are ahead, either clock may be the wrong one. So the last
+ * of each kind stays. */
+bool tn__backup_may_delete(const struct tn__backup_entry *entries, size_t count, size_t index,
+                           uint64_t own_cluster)
+{
+    const struct tn__backup_entry *old = &entries[index];
+    for (size_t i = index + 1; i < count; i++) {
+        if (entries[i].cluster == old->cluster &&
+            (old->cluster == own_cluster || entries[i].is_ahead == old->is_ahead)) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -172,16 +172,15 @@ bool tn__checkpoints_look(struct tn__checkpoints *checkpoints,
     return true;
 }
 
-/* The checkpoint that was begun needs a further report of the program, or of covered(). */
-static bool awaits_truncation(const struct tn__checkpoints *checkpoints)
+/* The checkpoint that was begun waits for covered() of a machine with files. */
+static bool awaits_covered(const struct tn__checkpoints *checkpoints)
 {
-    return checkpoints->job_error == TN_OK && (checkpoints->job_covered > checkpoints->truncated ||
-                                               atomic_load(&checkpoints->awaits_machines));
+    return checkpoints->job_error == TN_OK && atomic_load(&checkpoints->awaits_machines);
 }
 
 void tn__checkpoints_stop_waiting(struct tn__checkpoints *checkpoints)
 {
-    if (state_of(checkpoints) == TN_CHECKPOINTS_BEGUN && awaits_truncation(checkpoints)) {
+    if (state_of(checkpoints) == TN_CHECKPOINTS_BEGUN && awaits_covered(checkpoints)) {
         tn_mark("checkpoint: it is cancelled for a received one");
         checkpoints->job_error = TN_ERROR_CANCELLED;
         atomic_store(&checkpoints->awaits_machines, false);
@@ -190,7 +189,7 @@ void tn__checkpoints_stop_waiting(struct tn__checkpoints *checkpoints)
 
 bool tn__checkpoints_may_save(struct tn__checkpoints *checkpoints, uint64_t stored)
 {
-    bool may = state_of(checkpoints) == TN_CHECKPOINTS_BEGUN && !awaits_truncation(checkpoints) &&
+    bool may = state_of(checkpoints) == TN_CHECKPOINTS_BEGUN && !awaits_covered(checkpoints) &&
                (checkpoints->job_error != TN_OK || checkpoints->job_slot <= stored);
     if (may) {
         hand_on_checkpoint(checkpoints, TN_CHECKPOINTS_SAVING);
@@ -213,7 +212,7 @@ bool tn__checkpoints_are_awaited(const struct tn__checkpoints *checkpoints)
 {
     enum tn__checkpoints_state state = state_of(checkpoints);
     return state == TN_CHECKPOINTS_WANTED ||
-           (state == TN_CHECKPOINTS_BEGUN && !awaits_truncation(checkpoints));
+           (state == TN_CHECKPOINTS_BEGUN && !awaits_covered(checkpoints));
 }
 
 void tn__checkpoints_close(struct tn__checkpoints *checkpoints)
@@ -229,17 +228,6 @@ void tn__checkpoints_ask(struct tn__checkpoints *checkpoints, uint64_t slot)
 {
     tn_assert(slot > 0);
     checkpoints->asked = slot > checkpoints->asked ? slot : checkpoints->asked;
-}
-
-/* A program may report each slot. So a checkpoint is asked for only when it frees as many slots as
- * the log keeps, and not after a failure. */
-void tn__checkpoints_truncate(struct tn__checkpoints *checkpoints, uint64_t slot)
-{
-    checkpoints->truncated = tn__larger(checkpoints->truncated, slot);
-    if (slot > checkpoints->slot && slot - checkpoints->slot >= checkpoints->options.keep_slots &&
-        checkpoints->error == TN_OK) {
-        tn__checkpoints_ask(checkpoints, slot);
-    }
 }
 
 static void begin_interval(struct tn__checkpoints *checkpoints, uint64_t slot, uint64_t bytes,
@@ -343,13 +331,11 @@ uint64_t tn__checkpoints_next_bytes_max(const struct tn__checkpoints *checkpoint
     return tn__larger(tn__checkpoints_next_bytes(checkpoints), grown);
 }
 
-/* The log is held for a program that reports truncations, too. */
 bool tn__checkpoints_can_free(const struct tn__checkpoints *checkpoints, tn_time now)
 {
-    bool is_held = checkpoints->hold <= checkpoints->slot + 1 ||
-                   (checkpoints->truncated != 0 && checkpoints->truncated <= checkpoints->slot);
+    bool is_held = checkpoints->hold <= checkpoints->slot + 1;
     return !is_held && !is_pausing(checkpoints, true, now) &&
-           !(state_of(checkpoints) == TN_CHECKPOINTS_BEGUN && awaits_truncation(checkpoints));
+           !(state_of(checkpoints) == TN_CHECKPOINTS_BEGUN && awaits_covered(checkpoints));
 }
 
 /* No checkpoint can be made of the slot that the last one has. */
@@ -394,10 +380,7 @@ uint64_t tn__checkpoints_first_kept(const struct tn__checkpoints *checkpoints)
 {
     uint64_t keep = tn__checkpoints_tail(checkpoints);
     bool is_own = checkpoints->slot > checkpoints->options.slot || checkpoints->relies_on_found;
-    uint64_t last = checkpoints->truncated != 0
-                        ? tn__smaller(checkpoints->slot, checkpoints->truncated)
-                        : checkpoints->slot;
-    uint64_t first = is_own && last > keep ? last + 1 - keep : 1;
+    uint64_t first = is_own && checkpoints->slot > keep ? checkpoints->slot + 1 - keep : 1;
     return first < checkpoints->hold ? first : checkpoints->hold;
 }
 
@@ -533,21 +516,17 @@ static int save_last(const struct tn__checkpoints *checkpoints,
     return save_pairs(checkpoints->to, TN_CHECKPOINT_PART_LAST, pairs, count);
 }
 
-static int save_covered(struct tn__checkpoints *checkpoints,
+static int save_covered(const struct tn__checkpoints *checkpoints,
                         const struct tn_state_machine *machines, uint32_t machines_count,
                         const uint64_t *given)
 {
     uint64_t pairs[TN_MACHINES_MAX][2];
     size_t count = 0;
-    checkpoints->job_covered = 0;
     for (uint32_t i = 0; i < machines_count; i++) {
         if (!is_saved(checkpoints, &machines[i])) {
             tn_assert(machines[i].covered != NULL);
             pairs[count][0] = machines[i].id;
             pairs[count++][1] = given[i];
-            if (!tn__machine_uses_files(&machines[i], checkpoints->job_level)) {
-                checkpoints->job_covered = tn__larger(checkpoints->job_covered, given[i]);
-            }
         }
     }
     return save_pairs(checkpoints->to, TN_CHECKPOINT_PART_COVERED, pairs, count);

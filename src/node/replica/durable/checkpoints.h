@@ -31,8 +31,8 @@
  * checkpoint and of the log is deleted data. So a checkpoint is due, and it keeps a shorter tail.
  *
  * Some groups make no checkpoints and keep their log: those with a machine that can't save, and
- * those that have passed over a value because its machine is not registered here. That machine may
- * be registered after a restart, and then needs the log.
+ * those that wait for a machine that is not registered here. The present checkpoint may have that
+ * machine's state.
  *
  * A start finds the checkpoint of an earlier process in the page cache. Its name may never have
  * reached the disk: if the sync of the directory had failed, later syncs prove nothing. So the log
@@ -43,14 +43,10 @@
  * would save a later state than the others. Such a machine does not know of the slots after its
  * last value. So a checkpoint has the slot of that value, and a machine that has it is not loaded.
  *
- * Truncation (former.h). A program of release c710730 has machines with covered() and without
- * save(), and reports up to which slot their states are durable. From its first report on, the
- * group makes checkpoints. In place of such a machine's state they have the last slot that it has
- * executed. The checkpoint stays BEGUN until a report reaches that slot, and is loaded only where
- * the machine covers it.
- *
- * Files (K6, executor_files.c). A machine with pin_files() is stored in the same way. The
- * checkpoint stays BEGUN until the executor has seen that the machine covers its slot.
+ * Files (K6, executor_files.c). In place of the state of a machine with pin_files(), a checkpoint
+ * has the last slot that the machine has executed. It stays BEGUN until the executor has seen that
+ * the machine covers this slot. A stored checkpoint may have such a slot for a machine without
+ * files, too (survivor.h). It is loaded only where that machine covers the slot.
  *
  * Invariants (tn__checkpoints_check):
  *   1. The slot of a checkpoint is never above the last executed one, and never falls.
@@ -150,7 +146,6 @@ struct tn__checkpoints {
      * `gap_end`. Held slots before them stay readable. Both 0: none was copied. */
     uint64_t gap_first;
     uint64_t gap_end;
-    uint64_t truncated; /* the machines cover this slot, and the log above it stays; 0: no report */
     uint64_t state_bytes;      /* as last reported; 0: the group reports no size */
     uint64_t executed_sized;   /* bytes that were executed before that report, since the start */
     uint64_t failed_bytes;     /* that the last try had when the disk became full; 0: it did not */
@@ -178,7 +173,6 @@ struct tn__checkpoints {
     uint64_t job_slot;
     uint64_t job_executed; /* bytes, since the start */
     uint64_t job_bytes;
-    uint64_t job_covered;                 /* `truncated` must reach this slot */
     uint32_t job_level;                   /* the feature level of the group at `job_slot` */
     struct tn__skipped_slots job_skipped; /* SAVING: a copy of the loop's */
     int job_error;
@@ -219,9 +213,6 @@ void tn__checkpoints_ask(struct tn__checkpoints *checkpoints, uint64_t slot);
 /* The state has about so many bytes now. Returns true if that makes a checkpoint due. */
 bool tn__checkpoints_sized(struct tn__checkpoints *checkpoints, uint64_t state_bytes,
                            uint64_t executed_bytes);
-
-/* A program reports that the durable states of its machines cover this slot. */
-void tn__checkpoints_truncate(struct tn__checkpoints *checkpoints, uint64_t slot);
 
 /* The saver is done. Returns the error of the try; 0: there is a new checkpoint. */
 int tn__checkpoints_saved(struct tn__checkpoints *checkpoints, const struct tn__log_meter *meter,

@@ -134,7 +134,9 @@ void tn__disk_budget_update(struct tn__disk_budget *budget, const struct tn__dis
     uint64_t least = wal->segment_bytes / WAIT_SEGMENT_PART;
     bool is_freeing = is_space_being_freed(supply, demand);
     bool is_spent = available < (tn__disk_budget_waits(budget) ? 2 * least : least);
-    budget->is_outdated = budget->is_outdated && budget->measurement == wal->measurement;
+    bool is_lent = is_freeing && supply->is_shrinking && wal->free_bytes < reserve;
+    budget->is_outdated =
+        is_lent || (budget->is_outdated && budget->measurement == wal->measurement);
     budget->measurement = wal->measurement;
     budget->update_in_bytes = wal->segment_bytes / UPDATES_PER_SEGMENT;
     budget->is_short = available < wal->segment_bytes || wal->free_bytes < reserve;

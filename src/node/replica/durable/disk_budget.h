@@ -24,7 +24,10 @@
  *   1. Unless space is being freed, there is no reserve and no wait. The log then grows until
  *      the disk is full, with the warnings of free_space.h.
  *   2. A checkpoint that does not fit is not urgent, and is not waited for, unless it has begun.
- *   3. While space is short and being freed, only checkpoints begin that fit together. */
+ *   3. While space is short and being freed, only checkpoints begin that fit together.
+ *   4. No checkpoint begins and no copy is written while the measurement of a scarce disk is
+ *      outdated: a checkpoint has ended since, or the WAL shrinks and has a part of the reserve.
+ *      The WAL needs that part for the records that it moves out of old segments. */
 #ifndef TN_REPLICA_DISK_BUDGET_H
 #define TN_REPLICA_DISK_BUDGET_H
 
@@ -73,10 +76,10 @@ struct tn__disk_demand {
 struct tn__disk_budget {
     enum tn__log_pressure pressure;
     bool is_short;
-    bool is_outdated;      /* space is scarce, and a checkpoint has ended since the measurement */
-    bool has_claims;       /* space is being freed already, or a checkpoint has become urgent */
-    uint64_t credit_bytes; /* of records */
-    uint64_t wait_bytes;   /* the log waits below this credit, and stops below half of it */
+    bool is_outdated;          /* see invariant 4; a later measurement ends it */
+    bool has_claims;           /* space is being freed already, or a checkpoint has become urgent */
+    uint64_t credit_bytes;     /* of records */
+    uint64_t wait_bytes;       /* the log waits below this credit, and stops below half of it */
     uint64_t update_in_bytes;  /* the next update is due after so many bytes of records */
     uint64_t record_bytes_max; /* the longest record so far */
     uint64_t reserve_bytes;

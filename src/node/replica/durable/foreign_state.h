@@ -20,7 +20,7 @@
  *                any other opening --> verified
  *   unverified   the checkpoint is equal, or the machines are empty at an opening --> verified
  *   verified     a later state is the member's own, even if it loses its log and checkpoint, or is
- *                a copy by hand (former.h). After another recovery this counts as none. */
+ *                a copy by hand. After another recovery this counts as none. */
 #ifndef TN_REPLICA_FOREIGN_STATE_H
 #define TN_REPLICA_FOREIGN_STATE_H
 

@@ -444,12 +444,6 @@ int tn__opening_start(struct tn__opening *opening, struct tn__executor **executo
 
 /* ---- After a recovery (survivor.h) ----------------------------------------------------------- */
 
-/* The lowest feature level of the new checkpoint. With it, files can be copied at once. */
-static uint32_t level_of_new_epoch(const struct tn__opening *opening)
-{
-    return (uint32_t)tn__smaller(opening->level, TN_FEATURE_MACHINE_FILES);
-}
-
 static bool has_begun_before(const struct tn__opening *opening)
 {
     return opening->from != NULL || tn__recovery_has_begun(opening->found);
@@ -465,8 +459,7 @@ static bool should_keep_log(const struct tn__opening *opening, uint64_t kept)
         if (machine->covered != NULL && machine->covered(machine->data, options->group) > kept) {
             return false;
         }
-        can_copy = can_copy &&
-                   (tn__machine_saves(machine) || tn__machine_uses_files(machine, opening->level));
+        can_copy = can_copy && (tn__machine_saves(machine) || machine->pin_files != NULL);
     }
     return !can_copy && opening->recovered.retained <= 1;
 }
@@ -541,7 +534,8 @@ static int checkpoint_survivor(struct tn__opening *opening, struct tn__executor 
 {
     struct tn__survival *survival = &opening->survival;
     struct tn__system_state *state = &executor->state;
-    state->level = (uint32_t)tn__larger(state->level, level_of_new_epoch(opening));
+    /* With this level, the files of the new checkpoint can be copied at once. */
+    state->level = (uint32_t)tn__larger(state->level, TN_FEATURE_MACHINE_FILES);
     if (!has_begun_before(opening) || !tn__survivor_can_drop_log(executor)) {
         opening->log_end = survival->kept;
         return executor->covered_most > survival->kept

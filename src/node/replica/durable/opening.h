@@ -31,7 +31,6 @@ struct tn__opening {
     struct tn__recovery *recovery;
     const struct tn__roster *roster; /* NULL: `log` names the members */
     bool decides_members;
-    uint32_t level; /* the feature level that this node has stored */
     uint32_t once_clients_max;
     uint64_t once_bytes_max; /* 0: the default */
     struct tn_log_options log;

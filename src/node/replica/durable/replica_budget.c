@@ -1,6 +1,7 @@
 /* See replica_budget.h. */
 #include "node/replica/durable/replica_budget.h"
 
+#include "paxos/lease/quorum.h"
 #include "node/replica/durable/replica_space.h"
 
 /* While the log waits, the free space is measured so often. */
@@ -13,13 +14,15 @@ static struct tn__replica_group *budgeted_group(struct tn__replica *replica, uin
 }
 
 /* The cluster log is short, and a witness has no other checkpoints. So no log waits for that one. A
- * machine that is ahead of the log needs further values first. */
+ * machine that is ahead of the log needs further values first. A whole copy is about to replace the
+ * state, and has taken the space of a checkpoint. */
 static bool can_free_log(const struct tn__replica_group *group)
 {
     const struct tn__executor *executor = group->executor;
     return group->id != group->replica->members.group &&
            tn__executor_halted(executor) == TN_HALT_NONE && !tn__executor_is_stuck(executor) &&
            executor->readable >= executor->ahead_upto &&
+           executor->transfer.receiver.state != TN_RECEIVER_WHOLE &&
            tn__checkpoints_can_free(&executor->checkpoints, group->replica->now);
 }
 
@@ -70,14 +73,15 @@ static struct tn__group_demand find_group_demand(const struct tn__replica_group 
 }
 
 /* A stop may come between a checkpoint and the removal of its log. The next checkpoint may then
- * need the space of that log. */
+ * need the space of that log. The margin is for the records that are written meanwhile. */
 static bool drops_found_log(const struct tn__replica_group *group,
                             const struct tn__disk_supply *supply,
                             const struct tn__group_demand *own)
 {
     struct tn__checkpoints *checkpoints = &group->executor->checkpoints;
     struct tn_log_status status;
-    if (own->is_saving || own->next_bytes_max < supply->wal.free_bytes) {
+    if (own->is_saving ||
+        own->next_bytes_max + supply->wal.segment_bytes < supply->wal.free_bytes) {
         return false;
     }
     tn_log_status(group->log, group->replica->now, &status);
@@ -204,12 +208,18 @@ void tn__replica_update_budget(struct tn__replica *replica, struct tn__wal *wal,
     plan_reclaim(replica, writer, &supply.wal, is_due, now);
 }
 
-bool tn__replica_sees_wait(const struct tn__replica *replica)
+tn_member_set tn__replica_waiting_peers(const struct tn__replica *replica)
 {
     const struct tn__health *health = &replica->health;
-    bool waits = tn__disk_budget_waits(&replica->disk_budget);
-    for (tn_member_set left = health->have_reported; left != 0 && !waits; left &= left - 1) {
-        waits = (health->reported[__builtin_ctz(left)] & TN_TROUBLE_CHECKPOINT_WAIT) != 0;
+    tn_member_set waiting = 0;
+    for (tn_member_set left = health->have_reported; left != 0; left &= left - 1) {
+        bool waits = (health->reported[__builtin_ctz(left)] & TN_TROUBLE_CHECKPOINT_WAIT) != 0;
+        waiting |= waits ? tn__first_member(left) : 0;
     }
-    return waits;
+    return waiting;
+}
+
+bool tn__replica_sees_wait(const struct tn__replica *replica)
+{
+    return tn__disk_budget_waits(&replica->disk_budget) || tn__replica_waiting_peers(replica) != 0;
 }

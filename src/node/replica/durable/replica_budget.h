@@ -11,6 +11,9 @@ void tn__replica_update_budget(struct tn__replica *replica, struct tn__wal *wal,
                                struct tn__log_writer *writer, uint64_t unwritten_bytes,
                                tn_time now);
 
+/* The connected members that report that their logs wait for a checkpoint. */
+tn_member_set tn__replica_waiting_peers(const struct tn__replica *replica);
+
 /* Does the log of this member wait for a checkpoint, or that of a connected one? */
 bool tn__replica_sees_wait(const struct tn__replica *replica);
 

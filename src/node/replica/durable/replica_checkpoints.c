@@ -72,6 +72,7 @@ void tn__replica_poll_checkpoints(struct tn__replica *replica)
             tn__replica_poll_witnessed(group);
             continue;
         }
+        tn__replica_poll_transfer(group);
         tn__replica_look_at_checkpoint(group);
         if (!tn__checkpoints_rest(&group->executor->checkpoints)) {
             tn__replica_follow(replica, group);
@@ -182,7 +183,7 @@ int tn__replica_prepare_backup(struct tn__replica *replica, uint32_t group, tn_t
         return TN_ERROR_CLOSED;
     }
     struct tn__executor *executor = here->executor;
-    if (!tn__executor_saves_all(executor, false) || tn__executor_passed_over(executor) != 0) {
+    if (!tn__executor_saves_all(executor)) {
         return TN_ERROR_NOT_FOUND;
     }
     if (tn__transfer_yield(&executor->transfer, replica->now)) {
@@ -246,27 +247,4 @@ bool tn__replica_hold(struct tn__replica *replica, uint32_t group, uint64_t slot
     tn__replica_shorten_log(here);
     tn__replica_follow(replica, here);
     return true;
-}
-
-int tn__replica_truncate(struct tn__replica *replica, uint32_t group, uint64_t slot, tn_time now,
-                         uint64_t random)
-{
-    struct tn__replica_group *here = enter(replica, group, now, random);
-    if (here == NULL) {
-        return TN_ERROR_CLOSED;
-    }
-    if (slot > tn__executor_executed(here->executor)) {
-        return TN_ERROR_INVALID;
-    }
-    if (!tn__executor_can_truncate(here->executor)) {
-        return TN_ERROR_NOT_FOUND;
-    }
-    if (tn__replica_level(replica) < TN_FEATURE_TRUNCATION) {
-        return TN_ERROR_VERSION;
-    }
-    tn__checkpoints_truncate(&here->executor->checkpoints, slot);
-    tn__replica_look_at_checkpoint(here);
-    tn__replica_shorten_log(here);
-    tn__replica_follow(replica, here);
-    return TN_OK;
 }

@@ -34,8 +34,7 @@ bool tn__replica_makes_checkpoints(const struct tn__replica_group *group)
 {
     const struct tn__executor *executor = group->executor;
     return executor != NULL && !group->is_witnessed && group->part == TN_GROUP_KEPT &&
-           tn__executor_saves_all(executor, executor->checkpoints.truncated != 0) &&
-           tn__executor_passed_over(executor) == 0;
+           tn__executor_saves_all(executor) && tn__executor_missing_machine(executor) == 0;
 }
 
 static void add_next_checkpoint(struct tn__space_needs *needs, const struct tn__executor *executor)

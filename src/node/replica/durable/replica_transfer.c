@@ -12,8 +12,12 @@
 #include "common/node_base/crc32c.h"
 #include "common/node_base/mark.h"
 #include "common/base/numbers.h"
+#include "paxos/lease/quorum.h"
 #include "paxos/log/log_progress.h"
 #include "node/replica/peers/replica_delays.h"
+#include "node/replica/peers/replica_health.h"
+
+#define OUTRUN_REPORT_NS (60 * TN_SECOND)
 
 /* ---- What the transfer asks for -------------------------------------------------------------- */
 
@@ -106,6 +110,7 @@ static void look_at_load(struct tn__replica_group *group)
     tn__transfer_rest(transfer);
     if (found.committed > 0) {
         tn_mark("transfer: the machines are loaded");
+        transfer->receiver.ended_at = group->replica->now;
         take_over(group, &found);
     } else {
         tn_mark("transfer: the copy could not be loaded");
@@ -179,6 +184,46 @@ static bool is_receiver_busy(const struct tn__receiver *receiver)
                                                  : receiver->state != TN_RECEIVER_RESTS;
 }
 
+/* The full members of the group but one, which is the receiver. */
+static uint32_t count_senders(const struct tn__replica_group *group)
+{
+    const struct tn__replica *replica = group->replica;
+    const struct tn__roster *roster = &replica->members.roster;
+    tn_member_set others = tn__roster_members(roster) & group->peers & ~roster->witnesses &
+                           ~tn__member_bit(tn__replica_self(replica));
+    return (uint32_t)tn__larger(tn__members_in(others), 1);
+}
+
+/* K9: the sender has given up its file for space. On a slow link the receiver learns that only
+ * after all that is queued for it, so the sender warns, too. */
+static void report_outrun(struct tn__replica_group *group)
+{
+    const struct tn__replica *replica = group->replica;
+    struct tn__sender *sender = &group->executor->transfer.sender;
+    const struct tn__transfer_progress progress = {.stage = TN_TRANSFER_OUTRUN,
+                                                   .is_sender = true,
+                                                   .member = sender->job_member,
+                                                   .slot = sender->slot};
+    if (replica->now >= sender->quiet_until && progress.member < TN_MEMBERS_MAX &&
+        (tn__replica_troubles(replica, progress.member) & TN_TROUBLE_BEHIND) != 0) {
+        sender->quiet_until = replica->now + OUTRUN_REPORT_NS;
+        tn__replica_transfer_report(group, &progress);
+    }
+}
+
+void tn__replica_poll_transfer(struct tn__replica_group *group)
+{
+    struct tn__transfer *transfer = &group->executor->transfer;
+    struct tn_log_status status;
+    if (transfer->receiver.lacked == 0) {
+        return;
+    }
+    tn_log_status(group->log, group->replica->now, &status);
+    if (status.needs_checkpoint == 0 && status.committed >= status.ahead) {
+        tn__transfer_caught_up(transfer, group->replica->now);
+    }
+}
+
 void tn__replica_look_at_transfer(struct tn__replica_group *group)
 {
     struct tn__executor *executor = group->executor;
@@ -195,15 +240,21 @@ void tn__replica_look_at_transfer(struct tn__replica_group *group)
     if (group->replica->disk_budget.is_short) {
         tn__transfer_remove_leftover(transfer);
     }
-    transfer->receiver.is_paused = tn__checkpoints_are_saving(&executor->checkpoints) &&
-                                   tn__disk_budget_is_scarce(&group->replica->disk_budget);
+    transfer->receiver.is_paused = group->replica->disk_budget.is_outdated ||
+                                   (tn__checkpoints_are_saving(&executor->checkpoints) &&
+                                    tn__disk_budget_is_scarce(&group->replica->disk_budget));
     transfer->sender.needs_space = tn__disk_budget_waits(&group->replica->disk_budget);
     transfer->sender.waits_since = group->replica->disk_budget.waits_since;
+    transfer->sender.paused_at = &group->replica->copy_paused_at;
+    transfer->sender.senders_count = transfer->sender.needs_space ? count_senders(group) : 0;
     transfer->sender.newest = executor->checkpoints.slot;
     transfer->sender.random = group->replica->random;
     uint64_t held = tn__transfer_hold(transfer);
     bool works = tn__transfer_look(transfer, status.committed, now);
     if (tn__transfer_hold(transfer) > held) {
+        if (transfer->sender.needs_space && transfer->sender.id == 0) {
+            report_outrun(group);
+        }
         tn__replica_shorten_log(group);
     }
     take_transfer_faults(group);
@@ -266,10 +317,7 @@ void tn__replica_transfer_message(struct tn__replica_group *group,
         }
         return;
     }
-    if (tn__replica_level(group->replica) >= TN_FEATURE_MACHINES_AHEAD) {
-        atomic_store(&group->executor->files.log_end,
-                     tn__larger(status.proposed, status.recovery_end));
-    }
+    atomic_store(&group->executor->files.log_end, tn__larger(status.proposed, status.recovery_end));
     tn__transfer_message(&group->executor->transfer, message, bytes, count, group->replica->now);
     tn__replica_look_at_transfer(group);
     tn__replica_follow(group->replica, group);

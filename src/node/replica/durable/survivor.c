@@ -293,7 +293,7 @@ bool tn__survivor_can_drop_log(const struct tn__executor *executor)
             return false;
         }
     }
-    return tn__executor_passed_over(executor) == 0;
+    return true;
 }
 
 /* A restore takes the next epoch, and each member of the lost cluster takes another one. So ids and

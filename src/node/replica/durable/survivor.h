@@ -11,8 +11,8 @@
  * The log continues after that checkpoint. So new members copy the state and replay no old slot.
  * They refuse any other state (foreign_state.h).
  *
- * A machine with neither save() nor files can only be copied by hand (former.h). Its group keeps
- * the log instead, if that is whole and has all that the machine has.
+ * A machine with neither save() nor files can only be copied by hand. Its group keeps the log
+ * instead, if that is whole and has all that the machine has.
  *
  * A crash before the checkpoint is durable repeats the opening. After it, the group is not older
  * than the recovery, and a mark that is left has no effect. The age alone would not do: once the

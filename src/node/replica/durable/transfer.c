@@ -34,15 +34,20 @@
 /* After an error of the own disk, or when no member has a checkpoint. */
 #define RECEIVER_PAUSE_NS (5 * TN_SECOND)
 
+/* For so long after a copy, a receiver may not know how far the others are. */
+#define SETTLE_NS (5 * TN_SECOND)
+
 /* No receiver has wanted anything for so long: the file is closed, and the log may go. */
 #define HOLD_NS (60 * TN_SECOND)
 
-/* K9: the grace period of a receiver, how often it doubles, and when that is forgotten. */
-#define SPACE_GRACE_NS (2 * TN_SECOND)
-#define SPACE_DOUBLINGS_MAX 5U
-#define SPACE_MEMORY_NS (600 * TN_SECOND)
+/* K9: a pause for a receiver. With the removal of the log after it, it stays below 2 s. */
+#define PAUSE_NS (1500 * TN_MILLISECOND)
 
-/* The same for an export whose files a backup waits for. */
+/* All senders together pause once in this time. So their pauses take less than a tenth of the time,
+ * even if the receiver turns from one sender straight to the next. */
+#define PAUSE_PERIOD_NS (30 * TN_SECOND)
+
+/* An export whose files a backup waits for ends after so long a silence. */
 #define YIELD_NS (2 * TN_SECOND)
 
 /* A sender may use its rate of so long a time ago. So the time for reading counts as waiting. */
@@ -88,6 +93,13 @@ static void ask_for_pieces(struct tn__transfer *transfer, uint64_t first, uint64
     transfer->options.post(transfer->options.context, receiver->member, &message, NULL, 0);
 }
 
+/* The piece before which the requests end. The head comes alone. So a request that is repeated or
+ * given up while the sender's queue is long adds no blocks to that queue. */
+static uint64_t window_end(const struct tn__receiver *receiver)
+{
+    return receiver->id != 0 ? receiver->kept + TN_TRANSFER_WINDOW : 1;
+}
+
 /* Forget what was copied. The executor has no job. */
 static void discard(struct tn__transfer *transfer)
 {
@@ -125,7 +137,7 @@ static void begin_anew(struct tn__transfer *transfer, tn_time now, tn_time pause
     receiver->tried |= (tn_member_set)1 << receiver->member;
     receiver->again_at = now + (pause > 0 ? pause : sender_patience_ns(transfer));
     if (pause == 0) {
-        ask_for_pieces(transfer, 0, TN_TRANSFER_WINDOW);
+        ask_for_pieces(transfer, 0, window_end(receiver));
     }
 }
 
@@ -133,7 +145,19 @@ void tn__transfer_begin(struct tn__transfer *transfer, uint64_t committed, tn_ti
 {
     if (transfer->receiver.state == TN_RECEIVER_RESTS) {
         transfer->receiver.committed = committed;
+        transfer->receiver.is_outrun |=
+            transfer->receiver.lacked != 0 && transfer->receiver.lacked <= committed;
+        transfer->receiver.lacked = committed + 1;
         begin_anew(transfer, now, 0);
+    }
+}
+
+void tn__transfer_caught_up(struct tn__transfer *transfer, tn_time now)
+{
+    struct tn__receiver *receiver = &transfer->receiver;
+    if (receiver->state == TN_RECEIVER_RESTS && now >= receiver->ended_at + SETTLE_NS) {
+        receiver->lacked = 0;
+        receiver->is_outrun = false;
     }
 }
 
@@ -173,6 +197,7 @@ void tn__transfer_follow(struct tn__transfer *transfer, bool is_needed, uint64_t
     }
     receiver->committed = committed;
     if (!is_needed) {
+        receiver->ended_at = now;
         tn__transfer_rest(transfer);
     } else if (receiver->state == TN_RECEIVER_WHOLE) {
         receiver->again_at = now + LOADS_NS;
@@ -314,9 +339,10 @@ static void take_result(struct tn__transfer *transfer, uint64_t committed, tn_ti
     }
 }
 
-/* Returns true if the overdue piece may still be arriving. Another member may have a quicker link,
- * so the receiver tries that one after the time for `silent_max` repetitions. The sender's probes
- * also arrive if no request and no ping reaches it. So in the end all others are tried again. */
+/* Returns true if the overdue piece may still be arriving. Another member may have a shorter queue,
+ * so the receiver asks that one for the head after the time for `silent_max` repetitions. Later
+ * pieces arrive in long frames, and would go on filling the link. The sender's probes also arrive
+ * if no request and no ping reaches it. So in the end all others are tried again. */
 static bool await_overdue_piece(struct tn__transfer *transfer, uint64_t silent_max, tn_time now)
 {
     struct tn__receiver *receiver = &transfer->receiver;
@@ -331,7 +357,7 @@ static bool await_overdue_piece(struct tn__transfer *transfer, uint64_t silent_m
     tn_time return_ns = RETURN_FACTOR * patience_ns
                         << tn__smaller(receiver->returns, RETURN_DOUBLINGS_MAX);
     tn_member_set sender = (tn_member_set)1 << receiver->member;
-    if (now - overdue_at >= patience_ns &&
+    if (receiver->id == 0 && now - overdue_at >= patience_ns &&
         options->next_member(options->context, receiver->tried) != TN_TRANSFER_NOBODY) {
         begin_anew(transfer, now, 0);
     } else if (now - overdue_at >= return_ns &&
@@ -363,7 +389,7 @@ static void look_at_silence(struct tn__transfer *transfer, tn_time now)
         return;
     } else { /* behind the last piece that arrived */
         receiver->silent += 1;
-        ask_for_pieces(transfer, receiver->next, receiver->kept + TN_TRANSFER_WINDOW);
+        ask_for_pieces(transfer, receiver->next, window_end(receiver));
     }
     receiver->again_at = now + sender_patience_ns(transfer);
 }
@@ -388,8 +414,8 @@ static bool look_at_receiver(struct tn__transfer *transfer, uint64_t committed, 
     if (receiver->state != TN_RECEIVER_COPIES || job_of(&receiver->job) != TN_TRANSFER_FREE) {
         return false;
     }
-    uint64_t end = receiver->kept + TN_TRANSFER_WINDOW;
-    if (receiver->id != 0 && receiver->asked + TN_TRANSFER_WINDOW / 2 <= end) {
+    uint64_t end = window_end(receiver);
+    if (receiver->asked + TN_TRANSFER_WINDOW / 2 <= end) {
         ask_for_pieces(transfer, receiver->asked, end);
     }
     if (receiver->next == receiver->kept) {
@@ -471,26 +497,22 @@ static void close_sent_checkpoint(struct tn__transfer *transfer)
     tn__transfer_report_closed(transfer);
 }
 
-tn_time tn__transfer_grace_ns(const struct tn__transfer *transfer)
-{
-    return SPACE_GRACE_NS << tn__smaller(transfer->sender.closings, SPACE_DOUBLINGS_MAX);
-}
-
-/* K9. A receiver that is silent has caught up, or loads its copy. The grace period counts from the
- * start of that silence, if the wait is younger. */
+/* K9. A receiver that is silent has caught up, or loads its copy. The pause counts from the start
+ * of that silence, if the wait is younger. */
 static bool must_free_space(struct tn__transfer *transfer, tn_time now)
 {
     struct tn__sender *sender = &transfer->sender;
     if (!sender->needs_space || sender->id == 0 || sender->slot >= sender->newest) {
         return false;
     }
-    sender->closings = now < sender->closed_at + SPACE_MEMORY_NS ? sender->closings : 0;
-    if (now < tn__smaller(sender->waits_since, sender->heard) + tn__transfer_grace_ns(transfer)) {
-        return false;
+    if (now >= tn__smaller(sender->waits_since, sender->heard) + PAUSE_NS) {
+        return true;
     }
-    sender->closed_at = now;
-    sender->closings += 1;
-    return true;
+    tn_time *paused_at = sender->paused_at;
+    if (*paused_at == 0 || now >= *paused_at + sender->senders_count * PAUSE_PERIOD_NS) {
+        *paused_at = now;
+    }
+    return now >= *paused_at + PAUSE_NS;
 }
 
 /* Have the next pieces read that any member wants. */
@@ -556,6 +578,7 @@ void tn__transfer_message(struct tn__transfer *transfer, const struct tn_log_mes
         take_piece(transfer, message, bytes, count, now);
     } else if (receiver->state == TN_RECEIVER_COPIES && message->from == receiver->member &&
                job_of(&receiver->job) != TN_TRANSFER_GIVEN) {
+        receiver->is_outrun |= receiver->id != 0;
         begin_anew(transfer, now, 0); /* it has no such file */
     }
 }

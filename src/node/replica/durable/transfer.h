@@ -7,8 +7,10 @@
  * The file travels in pieces: piece 0 is its head, and piece n is its block n - 1.
  *
  *   receiver                                  sender
- *   CHECKPOINT_ASK, pieces 0 to 63  --------> opens its newest checkpoint, and keeps it open
- *                            <--------------- CHECKPOINT_PIECE 0, 1, 2 ...
+ *   CHECKPOINT_ASK, piece 0 ----------------> opens its newest checkpoint, and keeps it open
+ *                            <--------------- CHECKPOINT_PIECE 0
+ *   CHECKPOINT_ASK, pieces 1 to 63 --------->
+ *                            <--------------- CHECKPOINT_PIECE 1, 2, 3 ...
  *   checks and writes them, asks on --------> ...
  *   the last one: syncs the file
  *
@@ -21,9 +23,11 @@
  * member has one export at a time, and none while it receives a checkpoint itself.
  *
  * K9: a checkpoint that the sender has replaced since takes space, and so does the log after it. If
- * its log waits for that space, it gives the receiver two seconds, and then closes the file. The
- * receiver begins anew. Each time that repeats soon, it gets twice as long. So one slow link does
- * not stop the writes for long, and fast writers do not keep a member out.
+ * its log waits for that space, it closes the file, and the receiver begins anew. Now and then it
+ * first *pauses* for 1.5 s, so that a receiver that is nearly done gets in beside fast writers. All
+ * groups of a node share one pause, and each member that can send has an equal share of the time.
+ * A receiver that loses its file, or gets on and then needs another, is *outrun* until it has
+ * caught up.
  *
  * A file has a random id. So after a cut the receiver goes on behind its last piece if the sender
  * still has that file, and begins anew at another member otherwise. Nothing is trusted: the head
@@ -33,8 +37,8 @@
  *
  * The receiver asks again after a second without a piece, or after two round trips if that is
  * longer. It does not while the pieces may still be arriving over a slow link
- * (common/node_base/bulk_pings.h). It soon leaves such a sender for a member that it has not tried
- * yet. For one that it has tried, it waits much longer, and twice as long each time.
+ * (common/node_base/bulk_pings.h). While it lacks the head, it soon leaves such a sender for a
+ * member that it has not tried yet. Otherwise it waits much longer, and twice as long each time.
  *
  * The sender's link may become slow (peers/health.h) while its pieces keep arriving. The receiver
  * does not know how many are left. It changes to an untried member with a quick link once the link
@@ -111,6 +115,7 @@ enum tn__transfer_stage {
     TN_TRANSFER_RUNNING, /* reported every ten seconds */
     TN_TRANSFER_COMPLETE,
     TN_TRANSFER_ABANDONED,
+    TN_TRANSFER_OUTRUN, /* K9: the sender has needed the space, and the receiver is still behind */
 };
 
 struct tn__transfer_progress {
@@ -166,8 +171,11 @@ struct tn__receiver {
     uint64_t failed_end; /* the disk works again when all pieces below this one are written */
     uint32_t failed_piece_bytes; /* the usual length of those pieces */
     int fault;           /* the error of the first of them, until the replica takes it; 0: none */
-    bool is_paused;      /* K9, set by the replica: the own checkpoint needs the space */
+    bool is_paused;      /* K9, set by the replica: a checkpoint or the WAL needs the space */
     bool has_leftover;   /* RESTS: a copy that was not needed may be on the disk */
+    bool is_outrun;      /* K9 */
+    uint64_t lacked;     /* the first missing slot when a copy last began; 0: caught up since */
+    tn_time ended_at;    /* when a copy was last given up, or loaded. The replica sets the latter */
     tn_time report_at;   /* when progress is reported next; 0: the start is not reported yet */
     tn_time first_at;    /* when the first piece has arrived; valid if `next` is not 0 */
     tn_time slow_since;  /* since then the sender's link is slow, and another is quick; 0: not so */
@@ -215,11 +223,12 @@ struct tn__sender {
     int export_error;  /* of the last export that has failed; 0: a later one has not */
     int export_fault;  /* the same when it has changed, until the replica takes it */
 
-    /* K9. The replica sets the first two. */
+    /* K9. The replica sets these. */
     bool needs_space;
-    tn_time waits_since; /* since then the log waits for it */
-    tn_time closed_at;   /* when a file was last closed for that reason */
-    uint32_t closings;   /* how often that has happened in a row */
+    tn_time waits_since;    /* since then the log waits for it */
+    tn_time *paused_at;     /* borrowed: the start of this node's last pause; 0: there was none */
+    uint32_t senders_count; /* members that could send to one receiver */
+    tn_time quiet_until;    /* TN_TRANSFER_OUTRUN is not reported again before this */
 
     tn_member_set receivers; /* have been sent the first piece of the open file, but not the last */
     tn_time report_at;       /* when progress is reported next */
@@ -257,6 +266,9 @@ void tn__transfer_init(struct tn__transfer *transfer, const struct tn__transfer_
 
 /* The log machine needs a checkpoint above `committed`. */
 void tn__transfer_begin(struct tn__transfer *transfer, uint64_t committed, tn_time now);
+
+/* K9: the log machine has committed all that the others are known to have. */
+void tn__transfer_caught_up(struct tn__transfer *transfer, tn_time now);
 
 /* CHECKPOINT_ASK or CHECKPOINT_PIECE has arrived; `bytes`: of its entry, if it has one. */
 void tn__transfer_message(struct tn__transfer *transfer, const struct tn_log_message *message,
@@ -297,9 +309,6 @@ tn_time tn__transfer_deadline(const struct tn__transfer *transfer);
 /* The copy was loaded, or is not needed. A part of it stays on the disk until the next start, or
  * the next copy. */
 void tn__transfer_rest(struct tn__transfer *transfer);
-
-/* K9: for how long a waiting log gives way to a receiver. */
-tn_time tn__transfer_grace_ns(const struct tn__transfer *transfer);
 
 /* K9: remove that part now, as the disk is short of space. */
 void tn__transfer_remove_leftover(struct tn__transfer *transfer);

@@ -1,7 +1,6 @@
 /* The rules of deletion.h. */
 #include "node/replica/members/deletion.h"
 
-#include "common/node_base/feature_level.h"
 #include "paxos/lease/quorum.h"
 
 bool tn__deletion_is_allowed(const struct tn__placement *placement, uint32_t key, uint32_t place)
@@ -10,10 +9,9 @@ bool tn__deletion_is_allowed(const struct tn__placement *placement, uint32_t key
            !tn__placement_excludes(placement, place);
 }
 
-bool tn__deletion_holds_up(const struct tn__placement *placement, uint32_t key, uint32_t level)
+bool tn__deletion_holds_up(const struct tn__placement *placement, uint32_t key)
 {
-    return placement->key < key && placement->members != 0 &&
-           (placement->version != 0 || level >= TN_FEATURE_GROUP_REPORTS);
+    return placement->key < key && placement->members != 0;
 }
 
 /* A member that is away reports nothing, but has left a placed group if it has deleted it. A voter

@@ -11,9 +11,6 @@
  *
  * A learner does not leave while another member is leaving. That change then waits for an operator.
  *
- * Below TN_FEATURE_GROUP_REPORTS, no member knows who else has deleted a group on all members. So
- * the next key is founded at once.
- *
  * All placements are resolved, and are those of the id's newest key. Pure. */
 #ifndef TN_REPLICA_DELETION_H
 #define TN_REPLICA_DELETION_H
@@ -25,7 +22,7 @@
 bool tn__deletion_is_allowed(const struct tn__placement *placement, uint32_t key, uint32_t place);
 
 /* Does a founding under this key have to wait until the group of `placement` is dissolved? */
-bool tn__deletion_holds_up(const struct tn__placement *placement, uint32_t key, uint32_t level);
+bool tn__deletion_holds_up(const struct tn__placement *placement, uint32_t key);
 
 /* The placement that the member in this place proposes, as one of the `deleters`. False: none. */
 bool tn__deletion_next(const struct tn__placement *placement, const struct tn__roster *roster,

@@ -58,7 +58,8 @@ struct tn__newcomer {
     const uint8_t *disk_id; /* 16 bytes: its directory, by which it is known when it asks again */
     bool follows;           /* it never votes */
     bool is_witness;
-    const char *client_url; /* NULL: none, or the feature level has none */
+    bool must_wait; /* it may not join yet, but is to learn of any other obstacle */
+    const char *client_url; /* NULL: none */
     struct tn__listed list; /* that its start has named */
 };
 
@@ -162,7 +163,6 @@ void tn__members_recover(const struct tn__roster *from, uint32_t place, uint64_t
  *
  * Or it is a feature level (levels.h): 2 bytes zero, 2 bytes 0xff, the version of the roster whose
  * members know the level 4, the level 4. It is void if a newer roster was decided before it (U3).
- * Release afc5a8d9 passes over it.
  *
  * Or it is a placement with a roster (placement_list.h).
  *

@@ -5,7 +5,6 @@
 
 #include "common/base/assert.h"
 #include "common/base/conditions.h"
-#include "paxos/wire/refusal_words.h"
 
 /* In the texts, @ stands for the member's name, % for that of the other member, & for the group's
  * name, # for its id, ! for the member's health problem, and + for the further missing voters. */
@@ -15,7 +14,7 @@ struct wording {
 };
 
 #define IS_SLOW "@ has lately been slow (disk, network or pause)"
-#define FREE_SPACE TN_REFUSAL_WORDS_DISK
+#define FREE_SPACE "Free space on that disk, or repair it"
 #define IF_LOST "see tenure status. If a majority is lost for good, see tenure recover"
 #define NEEDS_LINK "& needs the link between @ and %, which is down, slow or loses long packets"
 
@@ -163,6 +162,10 @@ static struct wording in_cluster(enum tn__obstacle_kind kind)
         return (struct wording){"& is not open at @",
                                 "See its log. It may still be reading its files, or may have been "
                                 "started without the store"};
+    case TN_OBSTACLE_OUTRUN:
+        return (struct wording){
+            "@ can't catch up, as the writes are faster than its copy of a snapshot",
+            "Check its bandwidth and disk, write less, or enlarge the others' disks"};
     case TN_OBSTACLE_DELETED:
         return (struct wording){
             "@ has deleted &, and can't take part again",

@@ -1,7 +1,6 @@
 /* The next step of a change: see planner.h. */
 #include "node/replica/members/planner.h"
 
-#include "common/node_base/feature_level.h"
 #include "node/replica/members/planner_internal.h"
 
 /* Bounds a chain of waits. A leaving member may wait for its group, the group for a new member, and
@@ -56,9 +55,6 @@ static struct tn__step release_from_cluster(const struct tn__seen *seen, tn_memb
     struct tn__step step = tn__plan_check_logs(seen, is_gone ? WITH_LOST : WITH_LOST | WITH_STORED);
     if (!is_done(step)) {
         return step;
-    }
-    if (seen->level < TN_FEATURE_MEMBER_ORDERS && !is_gone) { /* only the leaver knows when */
-        return step_if((member & seen->own) != 0, TN_STEP_RELEASE, &seen->cluster, member);
     }
     return own_step(seen, TN_STEP_RELEASE, member);
 }

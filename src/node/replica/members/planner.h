@@ -59,9 +59,6 @@ struct tn__seen_log {
     tn_member_set unnamed;
     tn_member_set able;
     tn_member_set caught_up;
-    /* At a leader, below the feature level that has group reports: the members that have answered
-     * no heartbeat since the newest roster. */
-    tn_member_set silent;
     /* G7: SETTINGS if those of its members differ, UNDER_WAY until they are compared, or NONE. */
     enum tn__obstacle_kind settings;
     /* The log is open at this node. If not, the fields below are false. A placed group counts as
@@ -100,7 +97,6 @@ struct tn__seen {
     uint32_t unopened_count;
     bool is_current; /* false: the node lacks placements, and `groups` is empty */
 
-    uint32_t level;         /* the feature level */
     uint32_t closed_group;  /* a group with data here that is not open; TN_NO_GROUP: none */
     uint32_t closed_of_all; /* the same, among the groups on all members */
     bool has_store;         /* this member can open the key-value store */
@@ -221,6 +217,9 @@ struct tn__obstacle tn__plan_obstacle(const struct tn__seen *seen,
  * returned as it is. */
 struct tn__obstacle tn__plan_allow_for_own_links(const struct tn__seen *seen,
                                                  struct tn__obstacle why);
+
+/* K9: if the obstacle is a member that lags or is slow, and the writes outrun it, name that. */
+struct tn__obstacle tn__plan_blame_writes(const struct tn__seen *seen, struct tn__obstacle why);
 
 /* This node does not see a delay end while it is faulty in the group or in the cluster log, as its
  * copy of that log stands still. So name that fault in place of a delay. */

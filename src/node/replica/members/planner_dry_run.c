@@ -1,7 +1,6 @@
 /* See planner_dry_run.h. */
 #include "node/replica/members/planner_dry_run.h"
 
-#include "common/node_base/feature_level.h"
 #include "node/replica/members/planner_internal.h"
 
 /* In one round each group and the cluster make all steps that they can. */
@@ -40,7 +39,6 @@ struct tn__seen tn__plan_ideal_view(const struct tn__roster *roster, struct tn__
                                         .soundness.absent = ~view.connected,
                                         .log.voters = roster->voters},
                             .is_current = true,
-                            .level = TN_FEATURE_LEVEL,
                             .closed_group = TN_NO_GROUP,
                             .closed_of_all = TN_NO_GROUP,
                             .gone = TN_ALL_MEMBERS,
@@ -60,7 +58,7 @@ struct tn__seen tn__plan_strict_view(const struct tn__seen *seen, const struct t
     leader.roster = roster;
     leader.cluster.placement = tn__placement_of_all(roster, TN_NO_GROUP);
     leader.cluster.log.leads = true;
-    leader.unconfirmed = leader.fragile = leader.restarting = leader.cluster.log.silent = 0;
+    leader.unconfirmed = leader.fragile = leader.restarting = 0;
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
         leader.untested_links[i] &= leader.poor_links[i]; /* the other tests are about to end */
     }
@@ -69,7 +67,6 @@ struct tn__seen tn__plan_strict_view(const struct tn__seen *seen, const struct t
     for (uint32_t i = 0; i < seen->groups_count; i++) {
         leader.groups[leader.groups_count] = seen->groups[i];
         leader.groups[leader.groups_count].soundness.closed = 0;
-        leader.groups[leader.groups_count].log.silent = 0;
         leader.groups_count += !is_placed(&seen->groups[i]);
     }
     return leader;

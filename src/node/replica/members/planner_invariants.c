@@ -25,7 +25,7 @@ static void assert_log(const struct tn__seen_log *log)
     bool has_state = log->is_followed || log->is_in_force || log->is_stored || log->is_known;
     tn_assert(log->is_open || !(has_state || log->leads || log->keeps_up));
     /* Only a leader knows of the others. */
-    tn_assert(log->leads || (log->able == TN_ALL_MEMBERS && (log->unnamed | log->silent) == 0));
+    tn_assert(log->leads || (log->able == TN_ALL_MEMBERS && log->unnamed == 0));
     tn_assert(log->leads || !log->is_changing);
 }
 

@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "common/node_base/feature_level.h"
 #include "paxos/lease/quorum.h"
 #include "node/replica/members/planner_dry_run.h"
 
@@ -306,9 +305,6 @@ static struct tn__order_verdict cancel_member(const struct tn__seen *seen,
         const struct tn__order_verdict verdict = plan_removal(seen, member, false, proposal);
         order->removed_places |= tn__order_proposes(verdict) ? member : 0;
         return verdict;
-    }
-    if (seen->level < TN_FEATURE_CANCELLING) {
-        return tn__order_verdict_of(TN_ERROR_VERSION);
     }
     proposal->roster.version++;
     proposal->roster.leaving &= ~member;

@@ -63,7 +63,7 @@ struct tn__order_verdict tn__plan_admission(const struct tn__seen *seen,
  * TN_ERROR_INVALID (no valid address); TN_ERROR_LAST_VOTER (also: witnesses would be a majority);
  * TN_ERROR_ONLY_COPY (a group needs the member); TN_ERROR_HELD (a strict order can't be carried out
  * at once); TN_ERROR_CONFLICT (another version, an old list, a cancelled removal, a group's pending
- * replacement, or nothing can be cancelled); TN_ERROR_VERSION. */
+ * replacement, or nothing can be cancelled). */
 struct tn__order_verdict tn__plan_member_order(const struct tn__seen *seen,
                                                struct tn__member_change *change,
                                                struct tn__proposal *proposal);

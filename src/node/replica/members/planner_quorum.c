@@ -44,7 +44,7 @@ struct tn__obstacle tn__plan_allow_for_own_fault(const struct tn__seen *seen,
 /* The members that may be sound, but have not shown it yet. */
 static tn_member_set unproven(const struct tn__seen *seen, const struct tn__seen_group *group)
 {
-    return group->soundness.behind | seen->unconfirmed | group->log.silent | ~group->log.able;
+    return group->soundness.behind | seen->unconfirmed | ~group->log.able;
 }
 
 struct tn__step tn__plan_check_proven(const struct tn__seen *seen,

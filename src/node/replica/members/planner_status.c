@@ -1,5 +1,6 @@
 /* What people are shown: whether a member or a group is settled, or with which obstacle. See
  * planner.h. No step depends on this file. */
+#include "common/base/conditions.h"
 #include "node/replica/members/announced.h"
 #include "node/replica/members/planner_dry_run.h"
 #include "node/replica/members/planner_internal.h"
@@ -85,12 +86,28 @@ static struct tn__obstacle blame_link(const struct tn__seen *seen,
     return link.kind != TN_OBSTACLE_NONE ? link : why;
 }
 
+struct tn__obstacle tn__plan_blame_writes(const struct tn__seen *seen, struct tn__obstacle why)
+{
+    if (why.kind != TN_OBSTACLE_CATCHING_UP && why.kind != TN_OBSTACLE_UNCONFIRMED &&
+        why.kind != TN_OBSTACLE_SLOW && why.kind != TN_OBSTACLE_LINK) {
+        return why;
+    }
+    tn_member_set named =
+        find_named(seen, why) | find_named(seen, (struct tn__obstacle){.member = why.other});
+    for (; named != 0; named &= named - 1) {
+        if ((seen->conditions[__builtin_ctz(named)] & TN_TROUBLE_OUTRUN) != 0) {
+            return tn__obstacle_of(seen, TN_OBSTACLE_OUTRUN, why.group, named);
+        }
+    }
+    return why;
+}
+
 struct tn__obstacle tn__plan_cause(const struct tn__seen *seen, const struct tn__seen_group *group,
                                    tn_member_set members)
 {
     struct tn__obstacle why = blame_link(seen, group, tn__plan_obstacle(seen, group, members));
     why = tn__plan_allow_for_own_fault(seen, find_subject(seen, group, why.group), why);
-    return tn__plan_allow_for_own_links(seen, why);
+    return tn__plan_blame_writes(seen, tn__plan_allow_for_own_links(seen, why));
 }
 
 struct tn__obstacle tn__plan_allow_for_own_links(const struct tn__seen *seen,
@@ -166,6 +183,7 @@ static struct tn__obstacle status_of_held(const struct tn__seen *seen, tn_member
     struct tn__obstacle why = tn__plan_next(&leader, &leader.cluster, member).why;
     why = tn__plan_allow_for_own_links(seen, why);
     why = tn__plan_allow_for_start(seen, &seen->cluster, blame_link(seen, &seen->cluster, why));
+    why = tn__plan_blame_writes(seen, why);
     return tn__obstacle_needs_operator(why.kind) ? why : done.why;
 }
 

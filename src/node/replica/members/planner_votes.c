@@ -265,8 +265,8 @@ struct tn__obstacle tn__plan_unopened_group(const struct tn__seen *seen, tn_memb
     return done.why;
 }
 
-/* Is this learner sound, and has it opened what it must hold? Its leader checks that, too: the
- * learner may run an older release, and a group may be opened after the step READY. */
+/* Is this learner sound, and has it opened what it must hold? Its leader checks that, too: a
+ * group may be opened after the step READY. */
 static struct tn__step check_learner(const struct tn__seen *seen,
                                      const struct tn__seen_group *group, tn_member_set member)
 {

@@ -105,7 +105,8 @@ static int follow_verdict(struct tn__replica *replica, struct tn__order_verdict 
 static struct tn__obstacle explain_verdict(const struct tn__seen *seen,
                                            struct tn__order_verdict verdict)
 {
-    const struct tn__obstacle why = tn__plan_allow_for_own_links(seen, verdict.why);
+    const struct tn__obstacle why =
+        tn__plan_blame_writes(seen, tn__plan_allow_for_own_links(seen, verdict.why));
     return verdict.kind == TN_PLAN_REFUSED
                ? why
                : tn__plan_allow_for_own_fault(seen, &seen->cluster, why);
@@ -139,11 +140,7 @@ static struct tn__order_verdict plan_newcomer(struct tn__replica *replica,
         tn__replica_want_cluster_log(replica);
         return (struct tn__order_verdict){.kind = TN_PLAN_WAIT, .why = damage};
     }
-    if (tn__replica_awaits_tags(replica)) {
-        return (struct tn__order_verdict){
-            .kind = TN_PLAN_WAIT, .why = {.kind = TN_OBSTACLE_UNDER_WAY, .group = TN_NO_GROUP}};
-    }
-    if (seen->level >= TN_FEATURE_TAGGED_IDS && tn__replica_has_accepted_loss(replica)) {
+    if (tn__replica_has_accepted_loss(replica)) {
         proposal->roster.has_accepted_loss = 1;
     }
     return verdict;
@@ -156,9 +153,6 @@ int tn__replica_admit(struct tn__replica *replica, const struct tn__newcomer *ne
     struct tn__seen seen;
     tn__replica_enter(replica, now, random);
     *obstacle = (struct tn__obstacle){0};
-    if (newcomer->is_witness && tn__replica_level(replica) < TN_FEATURE_HOLDINGS) {
-        return TN_ERROR_VERSION;
-    }
     if (replica->members.roster.version == 0 || replica->members.is_gone) {
         return TN_ERROR_WRONG_CONFIGURATION;
     }
@@ -170,6 +164,9 @@ int tn__replica_admit(struct tn__replica *replica, const struct tn__newcomer *ne
         plan_newcomer(replica, &seen, newcomer, false, &proposal);
     *obstacle = explain_verdict(&seen, verdict);
     tn__replica_free_seen(replica, &seen);
+    if (newcomer->must_wait && verdict.kind != TN_PLAN_REFUSED) {
+        return TN_ERROR_BUSY;
+    }
     return follow_verdict(replica, verdict, &proposal);
 }
 
@@ -181,9 +178,7 @@ static struct tn__order_verdict plan_announcement(struct tn__replica *replica,
     const uint64_t disk_id[2] = {TN_ANNOUNCED_DISK_MARK, tn__random_next(&replica->random)};
     const struct tn__newcomer newcomer = {
         .name = order->added, .address = order->address, .disk_id = (const uint8_t *)disk_id};
-    return seen->level < TN_FEATURE_HOLDINGS
-               ? tn__order_verdict_of(TN_ERROR_VERSION)
-               : plan_newcomer(replica, seen, &newcomer, true, proposal);
+    return plan_newcomer(replica, seen, &newcomer, true, proposal);
 }
 
 /* A dissolved group is founded anew under its next key. */

@@ -33,8 +33,7 @@ bool tn__replica_is_deleted_early(const struct tn__replica *replica, uint32_t id
 {
     return tn__replica_placement(replica, id, placement) == TN_OK &&
            tn__replica_has_deleted(replica, placement->key) &&
-           tn__deletion_holds_up(placement, replica->recovery->groups[id]->key,
-                                 tn__replica_level(replica));
+           tn__deletion_holds_up(placement, replica->recovery->groups[id]->key);
 }
 
 tn_member_set tn__replica_deleters(const struct tn__replica *replica, uint32_t key)
@@ -79,8 +78,7 @@ bool tn__replica_awaits_dissolution(const struct tn__replica_group *group,
         return false;
     }
     tn_log_status(group->log, replica->now, &status);
-    return status.voters == 0 &&
-           tn__deletion_holds_up(former, group->id, tn__replica_level(replica));
+    return status.voters == 0 && tn__deletion_holds_up(former, group->id);
 }
 
 bool tn__replica_serves_former(const struct tn__replica *replica, uint32_t key)

@@ -11,8 +11,8 @@
  *                              |no
  *                              '--> have the cluster log name it, and look again
  *
- * From feature level 3 on, that slot also names the window and the mode with which its proposer has
- * opened the group, and slot 1 records them (G7).
+ * That slot also names the window and the mode with which its proposer has opened the group, and
+ * slot 1 records them (G7).
  *
  * A group that is opened with the names of its founders is named by a placement instead (G8).
  *
@@ -56,7 +56,7 @@ static void found_group(struct tn__replica_group *group, const struct tn__foundi
     bool has_voters = founding->voters != 0;
     tn_member_set survivor = group->replica->members.roster.founders;
     struct tn__settings settings = {.window_slots = founding->window_slots, .mode = founding->mode};
-    if (!has_voters && tn__replica_level(group->replica) >= TN_FEATURE_GROUP_SETTINGS) {
+    if (!has_voters) {
         settings = group->comparison.own; /* G7: the survivor is the only founder */
     }
     const struct tn_log_entry first = {.slot = 1,
@@ -172,7 +172,7 @@ static void name_groups(struct tn__replica *replica, const struct unnamed_groups
     uint8_t *value = bytes + TN_ENVELOPE_BYTES_MIN;
     roster.voters = unnamed->are_former ? 0 : roster.voters;
     uint32_t length = tn__founding_write(value, &roster, unnamed->keys, unnamed->count);
-    if (!unnamed->are_former && tn__replica_level(replica) >= TN_FEATURE_GROUP_SETTINGS) {
+    if (!unnamed->are_former) {
         length = tn__founding_add_settings(value, length, unnamed->settings.window_slots,
                                            unnamed->settings.mode);
     }

@@ -15,6 +15,7 @@
 #include "paxos/log/log_members.h"
 #include "paxos/log/log_progress.h"
 #include "paxos/log/log_round_trips.h"
+#include "node/replica/members/replica_date.h"
 #include "node/replica/members/replica_placements.h"
 #include "node/replica/peers/replica_status.h"
 #include "node/replica/durable/replica_witness.h"
@@ -28,7 +29,7 @@ struct tn__members_view tn__replica_view(const struct tn__replica *replica)
     const struct tn__replica_members *members = &replica->members;
     struct tn__members_view view = {.connected = tn__member_bit(tn__replica_self(replica)),
                                     .places = members->places};
-    view.lists = tn__replica_level(replica) >= TN_FEATURE_OLD_LISTS ? replica->world.lists : NULL;
+    view.lists = replica->world.lists;
     for (uint32_t i = 0; i < members->roster.count; i++) {
         if (i == tn__replica_self(replica) || members->roster.ids[i] == 0) {
             continue;
@@ -264,6 +265,8 @@ void tn__replica_begin_members(struct tn__replica *replica, const struct tn__ros
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
         members->seen_at[i] = now;
     }
+    members->date_at = now;
+    tn__replica_follow_date(replica);
     tn__replica_follow_times(replica);
     if (roster->version == 0) {
         return;

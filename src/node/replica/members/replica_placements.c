@@ -283,9 +283,6 @@ int tn__replica_propose_placement(struct tn__replica *replica,
     uint8_t bytes[TN_ENVELOPE_BYTES_MIN + TN_PLACEMENT_VALUE_BYTES + TN_ROSTER_BYTES_MAX];
     uint32_t length = TN_ENVELOPE_BYTES_MIN + TN_PLACEMENT_VALUE_BYTES;
     tn_assert(tn__replica_knows_placements(replica));
-    if (tn__replica_level(replica) < TN_FEATURE_HOLDINGS) {
-        return TN_ERROR_VERSION;
-    }
     if (!tn__replica_has_quorum(replica)) {
         return TN_ERROR_NO_QUORUM;
     }

@@ -86,7 +86,7 @@ bool tn__replica_tidy_placements(struct tn__replica *replica);
  * cluster may begin with learners. False: there is none. */
 bool tn__replica_name_recovered(struct tn__replica *replica, bool admits);
 
-/* Returns as tn__replica_decide(), or TN_ERROR_NO_QUORUM, or TN_ERROR_VERSION. */
+/* Returns as tn__replica_decide(), or TN_ERROR_NO_QUORUM. */
 int tn__replica_propose_placement(struct tn__replica *replica,
                                   const struct tn__placement_value *value);
 

@@ -52,9 +52,7 @@ struct tn_log_configuration tn__replica_newest_configuration(const struct tn__re
 bool tn__replica_is_followed(const struct tn__replica_group *group,
                              const struct tn_log_configuration *newest)
 {
-    const struct tn__replica *replica = group->replica;
-    return tn__seen_is_followed(&replica->members.roster, tn__replica_level(replica),
-                                &group->placement, newest);
+    return tn__seen_is_followed(&group->replica->members.roster, &group->placement, newest);
 }
 
 bool tn__replica_has_recent_voters(const struct tn__replica_group *group,
@@ -106,7 +104,6 @@ static const struct tn__own_log *read_own_log(const struct tn__replica_group *he
                       here->peers != 0 && log->status.voters != 0;
     if (log->status.able != 0) {
         log->may_get_vote = tn__log_may_get_vote(here->log);
-        log->silent = tn__log_silent_since(here->log, replica->members.learned_at);
         log->is_changing = tn__log_is_changing(here->log);
     }
     return log;
@@ -262,7 +259,6 @@ static void read_members(const struct tn__replica *replica, bool sees_all, struc
     uint8_t head[TN_GROUP_REPORT_HEAD_BYTES];
     *seen = (struct tn__seen){.roster = roster,
                               .view = tn__replica_view(replica),
-                              .level = tn__replica_level(replica),
                               .own = tn__member_bit(tn__replica_self(replica))};
     for (uint32_t i = 0; i < roster->count; i++) {
         tn_member_set member = tn__member_bit(i);

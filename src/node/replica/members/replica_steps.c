@@ -45,8 +45,7 @@ static void see_own_learning(struct tn__replica *replica, struct tn__seen *seen)
     } else if (members->kept_up_since == 0) {
         members->kept_up_since = replica->now;
     } else if (replica->now >= members->kept_up_since + KEEPS_UP_NS) {
-        bool asks = seen->level >= TN_FEATURE_MEMBER_ORDERS && world->calling != NULL;
-        seen->calling = asks ? world->calling(world->context) : TN_CALLING_OWN;
+        seen->calling = world->calling != NULL ? world->calling(world->context) : TN_CALLING_OWN;
     }
 }
 
@@ -59,26 +58,16 @@ static bool update_own_entry(const struct tn__replica *replica, struct tn__roste
     const struct tn__replica_members *members = &replica->members;
     const struct tn__roster *roster = &members->roster;
     uint32_t self = tn__replica_self(replica);
-    char own[TN_ADDRESS_BYTES_MAX + 1];
-    memcpy(own, members->address, sizeof(own));
-    if (tn__replica_level(replica) < TN_FEATURE_ADDRESS_LISTS) {
-        own[strcspn(own, ",")] = '\0';
-    }
+    const char *own = members->address;
     if (own[0] != '\0' && (roster->pinned >> self & 1U) == 0 &&
         strcmp(own, roster->addresses[self]) != 0) {
         tn__members_move(roster, self, own, next);
         return true;
     }
-    if (members->client_url == NULL || tn__replica_is_alone(replica) ||
-        tn__replica_level(replica) < TN_FEATURE_MEMBER_ORDERS) {
+    if (members->client_url == NULL || tn__replica_is_alone(replica)) {
         return false;
     }
-    char urls[TN_CLIENT_URL_BYTES_MAX + 1] = "";
-    bool has_lists = tn__replica_level(replica) >= TN_FEATURE_URL_LISTS;
-    size_t length = strcspn(members->client_url, has_lists ? "" : ",");
-    tn_assert(length < sizeof(urls));
-    memcpy(urls, members->client_url, length);
-    return tn__members_publish(roster, self, urls, next);
+    return tn__members_publish(roster, self, members->client_url, next);
 }
 
 /* ---- Steps ----------------------------------------------------------------------------------- */

@@ -2,13 +2,11 @@
 #include "node/replica/members/seen.h"
 
 #include "common/base/conditions.h"
-#include "common/node_base/feature_level.h"
 #include "paxos/lease/quorum.h"
 #include "node/replica/members/copies.h"
 
 /* ---- A member -------------------------------------------------------------------------------- */
 
-/* Below TN_FEATURE_GROUP_REPORTS, a member's health problem counts for all of its logs. */
 static void see_disk(struct tn__seen *seen, tn_member_set member,
                      const struct tn__member_report *report)
 {
@@ -18,15 +16,10 @@ static void see_disk(struct tn__seen *seen, tn_member_set member,
         seen->common.faulty |= (flags & TN_DISK_FAULTY) != 0 ? member : 0;
         seen->fragile |= (flags & TN_DISK_FRAGILE) != 0 ? member : 0;
         seen->unconfirmed |= version < seen->roster->version ? member : 0;
-    } else if (seen->level >= TN_FEATURE_GROUP_REPORTS) {
+    } else {
         seen->unreported |= member;
         seen->unconfirmed |= member;
         seen->unfit |= member;
-    } else {
-        uint32_t effects = tn__troubles_effects(report->conditions);
-        seen->common.faulty |= (effects & TN_EFFECT_FAULTY_DISK) != 0 ? member : 0;
-        seen->common.damaged |= (effects & TN_EFFECT_DAMAGED) != 0 ? member : 0;
-        seen->unconfirmed |= (effects & TN_EFFECT_UNCONFIRMED) != 0 ? member : 0;
     }
 }
 
@@ -44,7 +37,7 @@ void tn__seen_add_member(struct tn__seen *seen, uint32_t place,
     seen->restarting |= (effects & TN_EFFECT_RESTARTING) != 0 ? member : 0;
     seen->common.isolated |= (effects & TN_EFFECT_ISOLATED) != 0 ? member : 0;
     seen->common.faulty |= report->is_below_level ? member : 0; /* whatever its last report says */
-    if (seen->level >= TN_FEATURE_HEALTH && (effects & TN_EFFECT_ABSENT) != 0) {
+    if ((effects & TN_EFFECT_ABSENT) != 0) {
         seen->unfit |= member;
     }
     see_disk(seen, member, report);
@@ -54,10 +47,8 @@ void tn__seen_add_member(struct tn__seen *seen, uint32_t place,
 
 /* A leaving member that has lost its vote also had no vote before its promotion, so an old
  * configuration may look like the required one. While there is such a member, only the version can
- * tell them apart. This does not apply at feature level 1, where a leader would not propose a
- * configuration only for its version. */
-bool tn__seen_is_followed(const struct tn__roster *roster, uint32_t level,
-                          const struct tn__placement *placement,
+ * tell them apart. */
+bool tn__seen_is_followed(const struct tn__roster *roster, const struct tn__placement *placement,
                           const struct tn_log_configuration *newest)
 {
     if (newest->version >= roster->version) {
@@ -66,8 +57,7 @@ bool tn__seen_is_followed(const struct tn__roster *roster, uint32_t level,
     if (placement->version != 0) {
         return tn__placement_governs(placement, roster, newest);
     }
-    bool needs_version =
-        (roster->leaving & ~roster->voters) != 0 && level >= TN_FEATURE_MEMBER_ORDERS;
+    bool needs_version = (roster->leaving & ~roster->voters) != 0;
     return !needs_version && tn__members_govern(roster, newest);
 }
 
@@ -139,19 +129,15 @@ static void see_progress(const struct tn__seen *seen, const struct tn__own_log *
     const struct tn_log_status *status = &own->status;
     struct tn__seen_log *log = &group->log;
     bool is_stored = status->stored + 1 >= own->newest.first_slot;
-    /* At feature level 1, a leaving member that lags may only know a configuration from before its
-     * promotion. */
-    bool may_be_old = seen->level < TN_FEATURE_MEMBER_ORDERS &&
-                      own->newest.version < roster->version && status->committed < status->stored;
     /* Only a leader reports what is stored. An idle free log has none, except during a change. */
     bool is_idle = status->leader == 0 && tn__plan_changing(roster) == 0;
     tn_member_set sound = log->voters & ~tn__unsound(group) & ~roster->witnesses;
     log->is_open = true;
     log->is_in_force =
         status->voters != 0 && own->newest.first_slot <= status->committed + 1; /* G5 */
-    log->is_followed = status->voters != 0 &&
-                       tn__seen_is_followed(roster, seen->level, &own->placement, &own->newest);
-    log->is_stored = is_stored && !may_be_old;
+    log->is_followed =
+        status->voters != 0 && tn__seen_is_followed(roster, &own->placement, &own->newest);
+    log->is_stored = is_stored;
     log->is_known = is_stored || (is_idle && (sound & ~own->informed) == 0);
     log->keeps_up = learner_keeps_up(seen, own);
 }
@@ -167,7 +153,6 @@ static void see_followers(const struct tn__seen *seen, const struct tn__own_log 
     log->able = own->status.able;
     log->caught_up =
         own->may_get_vote & (is_placed ? own->holders | seen->roster->witnesses : TN_ALL_MEMBERS);
-    log->silent = seen->level < TN_FEATURE_GROUP_REPORTS ? own->silent : 0;
 }
 
 static void see_log(const struct tn__seen *seen, const struct tn__own_log *own, uint32_t reported,

@@ -2,7 +2,7 @@
  * reports, and the status of the node's own logs. replica_seen.c reads those values from a replica,
  * and tests/explore/holdings_test.c from a model. Pure.
  *
- *   the caller sets the roster, the connections, the level and what depends on time
+ *   the caller sets the roster, the connections and what depends on time
  *     --> tn__seen_add_member() for each connected member
  *     --> tn__seen_add_cluster() --> tn__seen_group() for each group --> tn__seen_check() */
 #ifndef TN_REPLICA_SEEN_H
@@ -35,8 +35,7 @@ struct tn__own_log {
     tn_member_set stored;       /* X5: the members that have what this witness has dropped */
     tn_member_set unheard;      /* the witnesses that have not sent their positions yet */
     tn_member_set peers;        /* G8: the members that it exchanges messages with */
-    tn_member_set may_get_vote; /* X8. Only a leader knows this and the next two */
-    tn_member_set silent;
+    tn_member_set may_get_vote; /* X8. Only a leader knows this and the next */
     bool is_changing;
     bool lacks_dropped; /* X6: a witness has dropped slots that this copy lacks */
     bool is_witnessed;  /* this node is a witness of the log */
@@ -63,8 +62,7 @@ struct tn__seen_group tn__seen_group(const struct tn__seen *seen,
 bool tn__seen_has_caught_up(const struct tn__seen *seen);
 
 /* G2: is `newest` the configuration that the roster demands, or `placement` if it has a version? */
-bool tn__seen_is_followed(const struct tn__roster *roster, uint32_t level,
-                          const struct tn__placement *placement,
+bool tn__seen_is_followed(const struct tn__roster *roster, const struct tn__placement *placement,
                           const struct tn_log_configuration *newest);
 
 /* Can the voters in the log of the member `own` still be the current ones? Not while a new member

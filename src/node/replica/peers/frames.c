@@ -43,8 +43,7 @@ static enum tn__channel channel_of(enum tn__frames_kind kind)
 static bool needs_bulk(const struct tn__frames *frames, uint32_t member, size_t item_bytes)
 {
     tn_member_set have_bulk = frames->connected[TN_CHANNEL_BULK] | frames->awaits_bulk;
-    return item_bytes > TN_SHORT_ITEM_BYTES_MAX && frames->level >= TN_FEATURE_SHORT_CONTROL &&
-           (have_bulk >> member & 1U) != 0;
+    return item_bytes > TN_SHORT_ITEM_BYTES_MAX && (have_bulk >> member & 1U) != 0;
 }
 
 static uint32_t messages_max(const struct tn__frames *frames, enum tn__frames_kind kind)
@@ -73,7 +72,7 @@ struct tn__frame_header tn__frames_header(const struct tn__frames *frames, uint3
         .sender = options->members[options->self],
         .receiver = options->members[member],
         .version = version,
-        .level = frames->level >= TN_FEATURE_LEVELS ? (uint8_t)frames->level : 0,
+        .level = (uint8_t)frames->level,
     };
 }
 
@@ -148,8 +147,7 @@ void tn__frames_send_level(struct tn__frames *frames, tn_member_set to,
     for (to &= frames->connected[TN_CHANNEL_CONTROL]; to != 0; to &= to - 1) {
         uint32_t member = (uint32_t)__builtin_ctz(to);
         const struct tn__frame_header header = tn__frames_header(frames, member);
-        if (header.version >= TN_PROTOCOL_VERSION_LEVELS &&
-            tn__buffer_make_room(frame, frames->options.memory, TN_FRAME_LEVEL_BYTES)) {
+        if (tn__buffer_make_room(frame, frames->options.memory, TN_FRAME_LEVEL_BYTES)) {
             tn__level_message_write(frame->bytes, &header, message);
             frame->length = TN_FRAME_LEVEL_BYTES;
             tn_maybe(frames->send(frames->context, member, TN_CHANNEL_CONTROL, frame));
@@ -188,7 +186,6 @@ void tn__frames_send_note_on(struct tn__frames *frames, uint32_t member, enum tn
     header.kind = TN_FRAME_NOTE;
     header.length = (uint32_t)(TN_FRAME_HEADER_BYTES + count);
     if ((frames->connected[channel] >> member & 1U) != 0 &&
-        frames->level >= TN_FEATURE_HELD_RENEWALS &&
         tn__buffer_make_room(frame, frames->options.memory, header.length)) {
         memcpy(frame->bytes + TN_FRAME_HEADER_BYTES, bytes, count);
         tn__frame_seal(frame->bytes, &header);
@@ -196,19 +193,6 @@ void tn__frames_send_note_on(struct tn__frames *frames, uint32_t member, enum tn
         tn_maybe(frames->send(frames->context, member, channel, frame));
         frame->length = 0;
     }
-}
-
-/* Q1, Q3: a program of an earlier version takes no named time, and has this node's durations. */
-static uint32_t encode_item(uint8_t *at, const struct tn_message *message, uint8_t version)
-{
-    bool names_time = message->kind == TN_MESSAGE_PREPARE || message->kind == TN_MESSAGE_ACCEPT ||
-                      message->kind == TN_MESSAGE_REPORT;
-    if (!names_time || version == 0 || version >= tn__protocol_of_level(TN_FEATURE_LEASE_TIMES)) {
-        return tn__item_encode(at, message);
-    }
-    struct tn_message plain = *message;
-    plain.remaining = 0;
-    return tn__item_encode(at, &plain);
 }
 
 void tn__frames_add_item(struct tn__frames *frames, tn_member_set to,
@@ -221,8 +205,7 @@ void tn__frames_add_item(struct tn__frames *frames, tn_member_set to,
         if (at == NULL) {
             count_messages(frames, TN__FRAMES_ITEMS, false, 1);
         } else {
-            added(frames, member, TN__FRAMES_ITEMS,
-                  encode_item(at, message, frames->versions[member]));
+            added(frames, member, TN__FRAMES_ITEMS, tn__item_encode(at, message));
         }
     }
 }

@@ -9,9 +9,9 @@
  * have a connection of their own, so that no length of an entry delays a vote.
  *
  * Where long packets are lost, one long item would jam the control connection, and with it the
- * votes and the reports that show that fault. So from TN_FEATURE_SHORT_CONTROL on, a note of more
- * than TN_SHORT_ITEM_BYTES_MAX takes the bulk connection if the member has one. A short note may
- * then overtake a long one. All other items on the control connection are short by their formats.
+ * votes and the reports that show that fault. So a note of more than TN_SHORT_ITEM_BYTES_MAX takes
+ * the bulk connection if the member has one. A short note may then overtake a long one. All other
+ * items on the control connection are short by their formats.
  *
  * Messages for a member that is not connected are dropped and counted: a network may lose messages.
  *
@@ -108,7 +108,7 @@ bool tn__frames_is_bulk(enum tn_log_message_kind kind);
 void tn__frames_send_level(struct tn__frames *frames, tn_member_set to,
                            const struct tn__level_message *message);
 
-/* Send a note at once, if the member is connected and the feature level has notes. */
+/* Send a note at once, if the member is connected. */
 void tn__frames_send_note(struct tn__frames *frames, uint32_t member, const void *bytes,
                           size_t count);
 /* The same for a group report. It replaces the one before, and so must not overtake that. */

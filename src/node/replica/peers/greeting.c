@@ -6,7 +6,6 @@
 #include "common/base/assert.h"
 #include "common/node_base/crc32c.h"
 #include "common/base/text.h"
-#include "paxos/wire/refusal_words.h"
 
 /* A HELLO carries no name of a cluster but a digest of it; this much tells two apart, and leaves
  * room for the rest of the sentence in a refusal. */
@@ -50,7 +49,15 @@ static int compare_clusters(const struct tn__hello *ours, const struct tn__hello
     if (have_one_cluster_name(ours, theirs)) {
         return TN_OK;
     }
-    /* Both nodes log this text, so it has their names. */
+    /* Both nodes log this text, so it has their names. During a takeover, the id begins with the
+     * hash of the name, and ends with etcd's cluster id. */
+    if (memcmp(ours->cluster_id, theirs->cluster_id, TAG_BYTES_SHOWN) == 0) {
+        tn__text_add(why,
+                     "%.28s and %.28s do not start on the data of one etcd cluster: restore the "
+                     "same snapshot at all members, or at none",
+                     theirs->name, ours->name);
+        return TN_ERROR_WRONG_CLUSTER;
+    }
     tn__text_add(why, "%.28s and %.28s have different cluster names (SHA-256 ", theirs->name,
                  ours->name);
     tn__text_add_hex(why, theirs->cluster_id, TAG_BYTES_SHOWN);
@@ -104,7 +111,7 @@ static int compare_members(const struct tn__hello *ours, const struct tn__hello 
                sizeof(ours->members.cluster_id)) == 0; /* by lists, which may differ */
     if (are_changeable(ours, theirs) && !is_founding &&
         !have_one_history(&ours->members, &theirs->members)) {
-        tn__text_add(why, TN_REFUSAL_WORDS_TWO_CLUSTERS);
+        tn__text_add(why, "two clusters of the same name: ");
         bool is_ours_first = strcmp(ours->name, theirs->name) < 0; /* the same text at both */
         add_cluster(why, is_ours_first ? ours : theirs);
         tn__text_add(why, "; ");
@@ -205,14 +212,11 @@ static int compare_durations(const struct tn__hello *theirs, const char *table,
     return error;
 }
 
-/* Q1, Q2: both name their times and can store a restart wait. A newcomer has no stored times that
+/* Q1, Q2: both can store a restart wait. A newcomer has no stored times that
  * it could keep (Q5). */
 static bool may_times_differ(const struct tn__hello *ours, const struct tn__hello *theirs)
 {
-    uint8_t version = tn__protocol_of_level(TN_FEATURE_LEASE_TIMES);
-    return ours->version_max >= version && theirs->version_max >= version &&
-           (ours->version_min >= version || theirs->version_min >= version) &&
-           ours->diskless == 0 && theirs->diskless == 0 && ours->node != TN_HELLO_NEWCOMER &&
+    return ours->diskless == 0 && theirs->diskless == 0 && ours->node != TN_HELLO_NEWCOMER &&
            theirs->node != TN_HELLO_NEWCOMER;
 }
 
@@ -407,12 +411,10 @@ bool tn__greeting_may_trust(const struct tn__greeting *greeting,
     return !arrival->is_fallback || check_fallback(greeting, arrival, &why) == TN_OK;
 }
 
-/* May a member with a lower id make this connection? Only in place of a missing one. An earlier
- * release would not dial the bulk connection that belongs to it. */
+/* May a member with a lower id make this connection? Only in place of a missing one. */
 static bool may_dial_upward(const struct tn__hello_arrival *arrival)
 {
-    return tn__hello_program(arrival->hello).known >= TN_FEATURE_EITHER_DIALS &&
-           (arrival->control_word == 0 || arrival->hello->connection == TN_CHANNEL_BULK);
+    return arrival->control_word == 0 || arrival->hello->connection == TN_CHANNEL_BULK;
 }
 
 /* The other side has dialled. A bulk connection belongs to a control connection of the same run. */
@@ -520,7 +522,7 @@ static int compare_origins(const struct tn__hello *ours, const struct tn__hello 
     }
     tn__text_add(
         why,
-        "%s" TN_REFUSAL_WORDS_RESTORED "%s runs in a cluster with other data. To go back "
+        "%s is restored from a backup, but %s runs in a cluster with other data. To go back "
         "to the backup, stop all members and move the other data directories aside. To join, "
         "move the restored one aside",
         theirs->name, ours->name);
@@ -560,7 +562,8 @@ bool tn__greeting_needs_address(const struct tn__greeting *greeting,
                                 const struct tn__hello_arrival *arrival)
 {
     tn_assert(arrival->hello->node == TN_HELLO_NEWCOMER);
-    return !arrival->is_proved && !was_admitted(&greeting->hello.members, arrival->hello);
+    return (!arrival->is_proved || arrival->is_only_local) &&
+           !was_admitted(&greeting->hello.members, arrival->hello);
 }
 
 bool tn__greeting_answer_found(const struct tn__hello *theirs, const char *address,
@@ -594,32 +597,6 @@ bool tn__greeting_answer_found(const struct tn__hello *theirs, const char *addre
         answer->error = TN_OK;
     }
     return answer->error == TN_OK;
-}
-
-static bool is_listed(const struct tn__listed *listed, const char *name)
-{
-    uint32_t digest = tn__crc32c(0, name, strlen(name));
-    uint32_t i = 0;
-    while (i < listed->count && listed->names[i] != digest) {
-        i++;
-    }
-    return listed->count == 0 || i < listed->count;
-}
-
-tn_member_set tn__greeting_unlisted(const struct tn__greeting *greeting, const char *name,
-                                    tn_member_set connected)
-{
-    const struct tn__roster *roster = &greeting->hello.members;
-    bool has_lists = __builtin_popcount(roster->founders) > 1;
-    tn_member_set unlisted = 0;
-    for (uint32_t i = 0; i < roster->count && tn__roster_find_name(roster, name) < 0; i++) {
-        const struct tn__listed *listed =
-            i == greeting->self ? &greeting->hello.listed : &greeting->listed[i];
-        bool is_known = i == greeting->self || (connected >> i & 1U) != 0;
-        bool agrees = is_known ? is_listed(listed, name) : !has_lists;
-        unlisted |= agrees ? 0 : roster->voters & 1U << i;
-    }
-    return unlisted;
 }
 
 enum tn__greeting_outcome tn__greeting_agreed(struct tn__greeting *greeting, uint32_t member,

@@ -27,8 +27,8 @@
  *   identity   the process has this node's own name, or is not the member that was dialled
  *   fallback   the process at a fallback address lacks the known id of the cluster, the member or
  *              its disk. Nothing is learned from it, and it is not admitted
- *   address    a newcomer from another machine has neither a key nor a certificate, and does not
- *              answer at an address that an operator has given to the cluster
+ *   address    a newcomer has neither a key nor a certificate, and does not answer at an address
+ *              that an operator has given to the cluster. peer_gate.h has the exception
  *
  * Invariants
  *   1. No start that is remembered is replaced by an earlier one of the same directory.
@@ -92,8 +92,8 @@ bool tn__greeting_answer_newcomer(const struct tn__greeting *greeting,
                                   const struct tn__hello_arrival *arrival,
                                   struct tn__hello_answer *answer);
 
-/* Must this newcomer answer at a known address before it is admitted? Not if it has proved itself,
- * and not if its directory was admitted already. */
+/* Must this newcomer pass tn__gate_rule_for()? Not if it has the key or a certificate, and not if
+ * its directory was admitted already. */
 bool tn__greeting_needs_address(const struct tn__greeting *greeting,
                                 const struct tn__hello_arrival *arrival);
 
@@ -103,13 +103,6 @@ bool tn__greeting_needs_address(const struct tn__greeting *greeting,
 bool tn__greeting_answer_found(const struct tn__hello *theirs, const char *address,
                                const struct tn__hello_found *found,
                                struct tn__hello_answer *answer);
-
-/* G1, below TN_FEATURE_OLD_LISTS: the voters that speak against a new member of this name, as the
- * list of their last start lacks it. If they lost their disks, they could found a second cluster by
- * that list. Of a voter that is not connected nothing is known; but a cluster that was founded by
- * one member has no lists. */
-tn_member_set tn__greeting_unlisted(const struct tn__greeting *greeting, const char *name,
-                                    tn_member_set connected);
 
 /* Both sides have accepted. `accepted` is that of the answer. */
 enum tn__greeting_outcome tn__greeting_agreed(struct tn__greeting *greeting, uint32_t member,

@@ -1,6 +1,5 @@
-/* A member's report on its logs, for the planner (node/replica/members/planner.h). From
- * TN_FEATURE_GROUP_REPORTS on, it follows each health report (health.h), and is valid for as long
- * as that report.
+/* A member's report on its logs, for the planner (node/replica/members/planner.h). It follows each
+ * health report (health.h), and is valid for as long as that report.
  *
  *   offset  bytes  field (little-endian)
  *        0      8  TN_GROUP_REPORT_KIND

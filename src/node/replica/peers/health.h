@@ -26,7 +26,7 @@
  * for 30 L. The period doubles, up to 120 L, if that happens again within 120 L after its end. A
  * loss during the period only restarts it, because one fault costs the lead of several groups.
  *
- * From TN_FEATURE_HEALTH on, each member reports its *conditions* to all others, in this message:
+ * Each member reports its *conditions* to all others, in this message:
  *
  *   offset  bytes  field
  *        0      8  TN_HEALTH_NOTE_KIND

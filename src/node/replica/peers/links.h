@@ -2,12 +2,11 @@
  * What a member knows about its bulk connections, for S4 (give_way.h) and the planner.
  * replica_links.h has the messages. No safety rule depends on it. L is the lease time.
  *
- * A *probe* is a long frame without content. It waits behind all that was sent before it. From
- * TN_FEATURE_DELAYS on it has a *stamp*, and the receiver returns a *receipt* with the newest stamp
- * and the number of bytes that have arrived. A bulk ping follows each probe, so the link's clock
- * (health.h) shows a slow link that has carried only short frames so far. Such a link must not fill
- * up with probes. So while two may be under way, only the ping is sent, and the probe follows its
- * pong.
+ * A *probe* is a long frame without content. It waits behind all that was sent before it. It has
+ * a *stamp*, and the receiver returns a *receipt* with the newest stamp and the number of bytes
+ * that have arrived. A bulk ping follows each probe, so the link's clock (health.h) shows a slow
+ * link that has carried only short frames so far. Such a link must not fill up with probes. So
+ * while two may be under way, only the ping is sent, and the probe follows its pong.
  *
  * Pure. Sets have the members by their places.
  */
@@ -20,7 +19,6 @@
 #include <tenure/types.h>
 
 #include "common/node_base/bulk_pings.h"
-#include "node/replica/peers/speed_tests.h"
 
 /* The length of a probe's frame. It exceeds a jumbo packet. */
 #define TN_PROBE_BYTES 10240U
@@ -29,9 +27,6 @@ struct tn__receipt {
     uint64_t stamp;    /* the newest that has arrived from the receiver of this receipt */
     uint64_t received; /* the bytes that have arrived from it, since the start of the process */
     tn_time late_ns;   /* the delay of the sender's link to it (health.h) */
-    struct tn__speed_request request; /* only release 0.5.0 sends one */
-    uint64_t test_id;                 /* the last one that it has asked for */
-    tn_member_set passed;             /* of that test */
 };
 
 /* The two directions between this member and another one. Times of 0 mean never. */
@@ -48,7 +43,6 @@ struct tn__bulk_link {
     tn_time roster_probe; /* when the first probe for the present roster was sent */
     struct tn__receipt receipt; /* the member's last one */
     bool owes_probe;            /* a bulk ping was sent in place of one */
-    struct tn__speed_test test; /* that the member has asked for */
 };
 
 /* Starts zeroed. */

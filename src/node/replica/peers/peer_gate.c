@@ -63,3 +63,28 @@ void tn__gate_explain(struct tn__text *why, const char *names, const char *self)
                  "--join of %.24s",
                  names, self);
 }
+
+struct tn__gate_rule tn__gate_rule_for(const struct tn__gate_newcomer *newcomer)
+{
+    /* A list still names a member that was removed, and any program can listen at its address. But
+     * after a recovery, only the list names the members that are to come back. */
+    bool list_counts =
+        newcomer->rbac == TN_RBAC_OFF || newcomer->in_roster != NULL || newcomer->is_after_recovery;
+    return (struct tn__gate_rule){
+        .is_exempt = newcomer->is_local && newcomer->rbac == TN_RBAC_OFF,
+        .address = newcomer->reserved != NULL                ? newcomer->reserved
+                   : newcomer->listed != NULL && list_counts ? newcomer->listed
+                                                             : newcomer->in_roster,
+        .may_relax = newcomer->rbac == TN_RBAC_UNKNOWN &&
+                     (newcomer->is_local || (newcomer->listed != NULL && !list_counts)),
+    };
+}
+
+void tn__gate_explain_wait(struct tn__text *why, const char *self, const char *name,
+                           const char *address)
+{
+    tn__text_add(why,
+                 "%s does not know whether authentication is off. If this lasts, --join a member "
+                 "that has the keys, or run: tenure members add %s %s",
+                 self, name, address[0] != '\0' ? address : "HOST:PORT");
+}

@@ -1,11 +1,16 @@
-/* A client is never a member: which certificates may speak on the peer port?
+/* A client is never a member: which certificates may speak on the peer port, and which nodes may
+ * join without one?
  *
  * Where the CA of the members also signs clients, a valid certificate does not show that its owner
  * is a member. A member gets all keys, so such a client could bypass its rights. The certificate
  * must then have a *known* name or host: one that an operator or this member's own roster has
  * given. Nothing in the sender's HELLO counts.
  *
- * A client's certificate with a known name or host still passes. Pure. */
+ * A client's certificate with a known name or host still passes.
+ *
+ * A newcomer with neither key nor certificate must answer at an address that an operator has given.
+ * A program on the member's own machine is exempt while authentication is off, because it can then
+ * read all keys as a client. Pure. */
 #ifndef TN_REPLICA_PEER_GATE_H
 #define TN_REPLICA_PEER_GATE_H
 
@@ -18,7 +23,7 @@ enum tn__client_ca {
 };
 
 enum tn__rbac {
-    TN_RBAC_UNKNOWN = 0, /* the store is not open yet */
+    TN_RBAC_UNKNOWN = 0, /* for example, the store is not open yet */
     TN_RBAC_OFF,         /* also if there is no store */
     TN_RBAC_ON,
 };
@@ -56,5 +61,27 @@ bool tn__known_peers_match(const struct tn__known_peers *known, tn__certificate_
 
 /* Append the refusal of the certificate with these names by the member `self`, for both sides. */
 void tn__gate_explain(struct tn__text *why, const char *names, const char *self);
+
+/* A newcomer with neither key nor certificate. Each address is NULL if there is none. */
+struct tn__gate_newcomer {
+    const char *reserved;  /* the address that it states, if MemberAdd has reserved that */
+    const char *listed;    /* of its name in this member's --peers */
+    const char *in_roster; /* of the member that has its name and stays, also an announced one */
+    bool is_local;
+    bool is_after_recovery; /* the cluster began with a recovery or a restore */
+    enum tn__rbac rbac;     /* OFF only if that is certain */
+};
+
+struct tn__gate_rule {
+    bool is_exempt;      /* the newcomer need not answer at any address */
+    const char *address; /* else where it must answer; NULL: it was not announced */
+    bool may_relax;      /* the rule is this strict only because `rbac` is not known */
+};
+
+struct tn__gate_rule tn__gate_rule_for(const struct tn__gate_newcomer *newcomer);
+
+/* Append why the member `self` lets the newcomer `name` with this address wait. */
+void tn__gate_explain_wait(struct tn__text *why, const char *self, const char *name,
+                           const char *address);
 
 #endif

@@ -3,7 +3,6 @@
 
 #include "common/base/assert.h"
 #include "common/base/bytes.h"
-#include "common/node_base/feature_level.h"
 #include "common/base/numbers.h"
 #include "paxos/lease/lease_stretch.h"
 #include "paxos/lease/lease_times.h"
@@ -36,8 +35,7 @@ tn_member_set tn__replica_all_voters(const struct tn__replica *replica)
 
 static bool has_delay_reports(const struct tn__replica *replica)
 {
-    return tn__replica_level(replica) >= TN_FEATURE_DELAYS &&
-           replica->frames.options.members_count <= TN_MEMBERS_MAX;
+    return replica->frames.options.members_count <= TN_MEMBERS_MAX;
 }
 
 /* ---- The own report -------------------------------------------------------------------------- */

@@ -1,8 +1,7 @@
 /*
  * The replica's part of the clocks in health.h: it measures this member's delays, and keeps the
- * reports of the others. From TN_FEATURE_DELAYS on, this note precedes each periodic health report
- * (health.h). It is also sent when the member becomes slow, or a test ends. It is valid until its
- * connection ends.
+ * reports of the others. This note precedes each periodic health report (health.h). It is also sent
+ * when the member becomes slow, or a test ends. It is valid until its connection ends.
  *
  *   offset  bytes  field of struct tn__delay_report
  *        0      8  TN_DELAY_REPORT_KIND
@@ -16,8 +15,6 @@
  *
  * While a delay of its disk is remembered, a member writes a record with each report. So an idle
  * disk shows whether it is well.
- *
- * Below TN_FEATURE_DELAYS no member and no link is slow, and each link counts as tested.
  */
 #ifndef TN_REPLICA_REPLICA_DELAYS_H
 #define TN_REPLICA_REPLICA_DELAYS_H

@@ -6,7 +6,6 @@
 
 #include "common/base/assert.h"
 #include "common/node_base/crc32c.h"
-#include "common/node_base/feature_level.h"
 #include "common/base/numbers.h"
 #include "paxos/lease/quorum.h"
 #include "paxos/log/log_stored.h"
@@ -20,8 +19,10 @@
 #include "node/replica/peers/replica_status.h"
 #include "node/replica/replica_give_way.h"
 
-/* Programs that know this feature level know the conditions REPLAYING and STOPPING. */
-#define LEVEL_OF_READINESS 7U
+static bool is_outrun_in(const struct tn__replica_group *group)
+{
+    return group->executor != NULL && group->executor->transfer.receiver.is_outrun;
+}
 
 static uint32_t find_conditions_of_logs(const struct tn__replica *replica)
 {
@@ -32,6 +33,7 @@ static uint32_t find_conditions_of_logs(const struct tn__replica *replica)
         tn_member_set unheard;
         if (group->presence == TN__GROUP_HERE && tn__replica_is_relied_on(group)) {
             tn_log_status(group->log, replica->now, &status);
+            conditions |= is_outrun_in(group) ? TN_TROUBLE_OUTRUN : 0;
             conditions |=
                 tn__log_witnesses_ahead(group->log, &unheard) != 0 ? TN_TROUBLE_BEHIND : 0;
         }
@@ -185,17 +187,6 @@ static size_t write_group_report(struct tn__replica *replica, bool checks_all, u
     return tn__replica_report_deletions(replica, bytes, length);
 }
 
-/* An older program ignores the newer conditions. BEHIND has the same effect on its MAY STOP. */
-static uint32_t conditions_for(const struct tn__replica *replica, uint32_t member)
-{
-    uint32_t own = replica->health.own;
-    uint32_t known = replica->levels.peers[member].known;
-    bool is_missed = known != 0 && known < LEVEL_OF_READINESS &&
-                     (own & (TN_TROUBLE_REPLAYING | TN_TROUBLE_STOPPING)) != 0;
-    return own | (is_missed ? TN_TROUBLE_BEHIND : 0) |
-           (tn__disk_budget_waits(&replica->disk_budget) ? TN_TROUBLE_CHECKPOINT_WAIT : 0);
-}
-
 /* `repeats`: this is the periodic report, which checks all groups. Otherwise check only the groups
  * that the current poll visits, and send only if something has changed. */
 static void send_reports(struct tn__replica *replica, bool repeats)
@@ -204,7 +195,7 @@ static void send_reports(struct tn__replica *replica, bool repeats)
     uint8_t note[TN_HEALTH_NOTE_BYTES_MAX];
     uint8_t groups[TN_GROUP_REPORT_BYTES_MAX];
     replica->health.confirmed = tn__replica_confirmed(replica);
-    if (tn__replica_level(replica) < TN_FEATURE_HEALTH || tn__replica_is_alone(replica)) {
+    if (tn__replica_is_alone(replica)) {
         return;
     }
     tn_member_set unreached = tn__members_all(options->members_count) &
@@ -216,20 +207,19 @@ static void send_reports(struct tn__replica *replica, bool repeats)
     replica->health.own =
         checks_all ? find_own_conditions(replica) : update_replaying(replica, replica->health.own);
     size_t length = tn__health_note_write(note, replica->health.own, options->members, unreached);
-    bool has_groups = tn__replica_level(replica) >= TN_FEATURE_GROUP_REPORTS;
-    size_t groups_length = has_groups ? write_group_report(replica, checks_all, groups) : 0;
+    size_t groups_length = write_group_report(replica, checks_all, groups);
     uint32_t checksum = tn__crc32c(tn__crc32c(0, note, length), groups, groups_length);
     if (!repeats && checksum == replica->health.sent) {
         return;
     }
     replica->health.sent = checksum;
+    bool awaits_checkpoint = tn__disk_budget_waits(&replica->disk_budget);
+    uint32_t conditions =
+        replica->health.own | (awaits_checkpoint ? TN_TROUBLE_CHECKPOINT_WAIT : 0);
+    length = tn__health_note_write(note, conditions, options->members, unreached);
     for (uint32_t member = 0; member < options->members_count; member++) {
         if (member != options->self) {
-            length = tn__health_note_write(note, conditions_for(replica, member), options->members,
-                                           unreached);
             tn__frames_send_note(&replica->frames, member, note, length);
-        }
-        if (member != options->self && has_groups) {
             tn__frames_send_group_report(&replica->frames, member, groups, groups_length);
         }
     }
@@ -315,8 +305,7 @@ uint32_t tn__replica_troubles(const struct tn__replica *replica, uint32_t member
     if (member == replica->frames.options.self) {
         return find_own_conditions(replica);
     }
-    if (tn__replica_level(replica) < TN_FEATURE_HEALTH ||
-        (replica->frames.connected[TN_CHANNEL_CONTROL] >> member & 1U) == 0) {
+    if ((replica->frames.connected[TN_CHANNEL_CONTROL] >> member & 1U) == 0) {
         return 0;
     }
     if ((replica->health.below_level >> member & 1U) != 0) {

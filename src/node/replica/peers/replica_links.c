@@ -2,7 +2,6 @@
 #include "node/replica/peers/replica_links.h"
 
 #include "common/base/bytes.h"
-#include "common/node_base/feature_level.h"
 #include "common/base/numbers.h"
 #include "paxos/lease/quorum.h"
 #include "node/replica/peers/replica_delays.h"
@@ -26,8 +25,7 @@ tn_member_set tn__replica_connected_peers(const struct tn__replica *replica)
 
 static bool has_receipts(const struct tn__replica *replica)
 {
-    return tn__replica_level(replica) >= TN_FEATURE_DELAYS &&
-           replica->frames.options.members_count <= TN_MEMBERS_MAX;
+    return replica->frames.options.members_count <= TN_MEMBERS_MAX;
 }
 
 /* ---- Probes and receipts --------------------------------------------------------------------- */
@@ -39,14 +37,10 @@ void tn__replica_receiving(struct tn__replica *replica, uint32_t member, size_t 
     }
 }
 
-/* Send at least `bytes` as probes. The last one has a stamp. */
-static void send_probes(struct tn__replica *replica, uint32_t member, uint32_t bytes)
+static void send_probe(struct tn__replica *replica, uint32_t member)
 {
     uint8_t probe[TN_PROBE_BYTES - TN_FRAME_HEADER_BYTES] = {0};
     tn__put_u64(probe, TN_PROBE_KIND);
-    for (; bytes > TN_PROBE_BYTES; bytes -= TN_PROBE_BYTES) {
-        tn__frames_send_note_on(&replica->frames, member, TN_CHANNEL_BULK, probe, sizeof(probe));
-    }
     if (has_receipts(replica)) {
         tn__put_u64(probe + 8, tn__bulk_links_stamp(&replica->links, member, replica->now));
         tn__bulk_pings_request(&replica->links.pings, member, replica->now);
@@ -67,7 +61,7 @@ void tn__replica_probe(struct tn__replica *replica, tn_member_set to, tn_time ga
             continue;
         }
         if (tn__bulk_links_may_probe(&replica->links, member)) {
-            send_probes(replica, member, TN_PROBE_BYTES);
+            send_probe(replica, member);
         } else {
             link->probed_at = replica->now;
             link->owes_probe = true;
@@ -86,8 +80,6 @@ void tn__replica_send_receipts(struct tn__replica *replica, tn_member_set to)
         tn__put_u64(note + 8, link->arrived);
         tn__put_u64(note + 16, link->received + link->partial);
         tn__put_u64(note + 24, tn__health_link_delay(&replica->health.links[member], replica->now));
-        tn__put_u64(note + 56, link->test.id);
-        tn__put_u32(note + 64, link->test.passed);
         tn__frames_send_note(&replica->frames, member, note, sizeof(note));
     }
 }
@@ -139,39 +131,12 @@ static bool take_bulk_ping(struct tn__replica *replica, uint32_t member, struct 
     tn__bulk_pings_take_pong(&replica->links.pings, member, sent_at);
     tn__replica_report_tests(replica);
     if (replica->links.to[member].owes_probe && tn__bulk_links_may_probe(&replica->links, member)) {
-        send_probes(replica, member, TN_PROBE_BYTES);
+        send_probe(replica, member);
     }
     return true;
 }
 
 /* ---- Tests ----------------------------------------------------------------------------------- */
-
-static void run_speed_test(struct tn__replica *replica, uint32_t requester,
-                           struct tn__speed_request request)
-{
-    request.targets &=
-        tn__replica_connected_peers(replica) & replica->frames.connected[TN_CHANNEL_BULK];
-    uint32_t bytes = tn__bulk_links_begin_test(&replica->links, requester, &request, replica->now);
-    for (tn_member_set to = request.targets; to != 0; to &= to - 1) {
-        send_probes(replica, (uint32_t)__builtin_ctz(to), bytes);
-    }
-}
-
-/* A receipt of `member` was taken. */
-static void follow_speed_tests(struct tn__replica *replica, uint32_t member, tn_time distance_ns)
-{
-    struct tn__bulk_links *links = &replica->links;
-    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
-        tn_member_set passed = links->to[i].test.passed;
-        uint32_t bytes = tn__bulk_links_follow_test(links, i, member, distance_ns, replica->now);
-        if (bytes != 0) {
-            send_probes(replica, member, bytes);
-        } else if (links->to[i].test.passed != passed) {
-            tn__replica_send_receipts(replica,
-                                      tn__member_bit(i) & tn__replica_connected_peers(replica));
-        }
-    }
-}
 
 void tn__replica_test_links(struct tn__replica *replica)
 {
@@ -222,17 +187,10 @@ static void take_probe(struct tn__replica *replica, uint32_t member, struct tn__
 static void take_receipt(struct tn__replica *replica, uint32_t member,
                          const struct tn__receipt *receipt)
 {
-    struct tn__bulk_links *links = &replica->links;
-    tn_time distance_ns = replica->round_trips.to[member].distance_ns;
-    struct tn__bulk_link *link = &links->to[member];
+    struct tn__bulk_link *link = &replica->links.to[member];
     link->receipt = *receipt;
     /* A later stamp than any that was sent is one of a former process, which had another clock. */
     link->receipt.stamp = receipt->stamp <= link->sent ? receipt->stamp : 0;
-    follow_speed_tests(replica, member, distance_ns);
-    /* The id may fall: another process of the member has another clock. */
-    if (receipt->request.id != 0 && receipt->request.id != links->to[member].test.id) {
-        run_speed_test(replica, member, receipt->request);
-    }
     tn__replica_report_tests(replica);
 }
 
@@ -255,14 +213,8 @@ bool tn__replica_take_link_note(struct tn__replica *replica, uint32_t member, st
         .stamp = tn__get_u64(at + 8),
         .received = tn__get_u64(at + 16),
         .late_ns = tn__get_u64(at + 24),
-        .request = {.id = tn__get_u64(at + 32),
-                    .lease_ns = tn__get_u64(at + 40),
-                    .bytes = tn__get_u32(at + 48),
-                    .targets = tn__get_u32(at + 52)},
-        .test_id = tn__get_u64(at + 56),
-        .passed = tn__get_u32(at + 64),
     };
-    if ((receipt.received | receipt.late_ns | receipt.request.lease_ns) >= RECEIPT_NUMBER_MAX) {
+    if ((receipt.received | receipt.late_ns) >= RECEIPT_NUMBER_MAX) {
         return false;
     }
     take_receipt(replica, member, &receipt);

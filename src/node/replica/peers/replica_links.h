@@ -1,28 +1,22 @@
 /*
- * The replica's part of links.h: it sends probes and receipts, and answers speed tests. For
- * replica*.c only. Each of these notes may be lost.
+ * The replica's part of links.h: it sends probes and receipts. For replica*.c only. Each of these
+ * notes may be lost.
  *
- * A probe, over the bulk connection, from TN_FEATURE_GIVING_WAY on: TN_PROBE_KIND, then the stamp
- * in 8 bytes, then zeros up to TN_PROBE_BYTES. A probe with the stamp 0 gets no receipt.
+ * A probe, over the bulk connection: TN_PROBE_KIND, then the stamp in 8 bytes, then zeros up to
+ * TN_PROBE_BYTES. A probe with the stamp 0 gets no receipt.
  *
- * A receipt, over the control connection, from TN_FEATURE_DELAYS on. It answers a probe, and goes
- * with the reports of give_way.h:
+ * A receipt, over the control connection. It answers a probe, and goes with the reports of
+ * give_way.h:
  *
  *   offset  bytes  field of struct tn__receipt
  *        0      8  TN_RECEIPT_KIND
  *        8      8  stamp
  *       16      8  received
  *       24      8  late_ns
- *       32      8  request.id
- *       40      8  request.lease_ns
- *       48      4  request.bytes
- *       52      4  request.targets
- *       56      8  test_id
- *       64      4  passed
+ *       32     36  zero; ignored
  *
- * A bulk ping and its pong (common/node_base/bulk_pings.h), over the bulk connection, from
- * TN_FEATURE_DELAYS on: TN_BULK_PING_KIND or TN_BULK_PONG_KIND, then in 8 bytes the time at which
- * the ping was sent.
+ * A bulk ping and its pong (common/node_base/bulk_pings.h), over the bulk connection:
+ * TN_BULK_PING_KIND or TN_BULK_PONG_KIND, then in 8 bytes the time at which the ping was sent.
  */
 #ifndef TN_REPLICA_REPLICA_LINKS_H
 #define TN_REPLICA_REPLICA_LINKS_H

@@ -33,8 +33,7 @@ static tn_member_set peer_with_id(const struct tn__replica *replica, tn_node_id 
 /* The connected members that report a connection to `target`. */
 static tn_member_set find_relays(const struct tn__replica *replica, uint32_t target)
 {
-    if (tn__replica_level(replica) < TN_FEATURE_FORWARDING ||
-        replica->frames.options.members[target] == 0) {
+    if (replica->frames.options.members[target] == 0) {
         return 0;
     }
     tn_member_set relays = tn__replica_connected_peers(replica) & replica->health.have_reported;

@@ -1,6 +1,6 @@
 /*
- * Relays: two members without a connection exchange messages about locks through a third one. From
- * TN_FEATURE_FORWARDING on. H9 and C18 in docs/internals/lease.md have the rules.
+ * Relays: two members without a connection exchange messages about locks through a third one.
+ * H9 and C18 in docs/internals/lease.md have the rules.
  *
  *     origin --note--> relay --the same note--> target
  *

@@ -42,7 +42,6 @@ static void send_status(const struct tn__replica_group *group, enum tn_log_messa
         .count = tn__settings_word(&group->comparison.own),
         .slot = can_lead ? tn__executor_executed(group->executor) : 0,
     };
-    tn_assert(tn__replica_level(replica) >= TN_FEATURE_GROUP_SETTINGS);
     to &= replica->frames.connected[TN_CHANNEL_BULK];
     if (to != 0) {
         tn__frames_add_message(&replica->frames, to, &message, NULL);
@@ -62,7 +61,6 @@ static bool record_peer_settings(struct tn__replica_group *group,
     struct tn__replica *replica = group->replica;
     struct tn__settings stated;
     if (group->executor == NULL || group->is_witnessed || message->from >= TN_MEMBERS_MAX ||
-        tn__replica_level(replica) < TN_FEATURE_GROUP_SETTINGS ||
         !tn__settings_read(message->count, &stated)) {
         return false;
     }
@@ -91,7 +89,7 @@ void tn__replica_take_status(struct tn__replica_group *group, const struct tn_lo
 void tn__replica_stamp_prepare(const struct tn__replica_group *group,
                                struct tn_log_message *message)
 {
-    if (group->table >= 0 && tn__replica_level(group->replica) >= TN_FEATURE_GROUP_SETTINGS) {
+    if (group->table >= 0) {
         message->count = tn__settings_word(&group->comparison.own);
     }
 }
@@ -121,8 +119,7 @@ static bool has_halted_here(const struct tn__replica_group *group)
 
 void tn__replica_report_halts(struct tn__replica *replica)
 {
-    if ((replica->health.of_world & TN_TROUBLE_HALTED) == 0 ||
-        tn__replica_level(replica) < TN_FEATURE_LAG_QUERIES) {
+    if ((replica->health.of_world & TN_TROUBLE_HALTED) == 0) {
         return;
     }
     for (uint32_t i = 0; i < replica->groups_count; i++) {
@@ -149,7 +146,6 @@ void tn__replica_watch_lag(struct tn__replica_group *group)
     const struct tn__replica *replica = group->replica;
     uint64_t committed = tn__executor_committed(group->executor);
     if (group->lag.check_at == 0 && group->table >= 0 &&
-        tn__replica_level(replica) >= TN_FEATURE_LAG_QUERIES &&
         tn__executor_executed(group->executor) < committed) {
         tn__lag_watch(&group->lag, committed, replica->now, replica->lease_ns[group->table]);
     }
@@ -288,12 +284,8 @@ bool tn__replica_follow_settings(struct tn__replica_group *group, bool coordinat
     struct tn_log_status status;
     tn_log_status(group->log, replica->now, &status);
     adopt_settings(group, &status);
-    /* The checks of whether this member applies entries too slowly need a minimum feature level
-     * (cluster version). The cluster may just have reached that level, so try to start them. */
-    tn__replica_watch_lag(group);
     tn__replica_follow(replica, group);
-    if (tn__replica_level(replica) < TN_FEATURE_GROUP_SETTINGS || status.voters == 0 ||
-        group->is_witnessed || group->peers == 0 ||
+    if (status.voters == 0 || group->is_witnessed || group->peers == 0 ||
         group->id == replica->members.group) { /* the membership log is not configurable */
         return true;
     }

@@ -28,8 +28,7 @@ static bool may_stretch_lease(const void *context, uint32_t table, const char *n
 {
     const struct tn__replica *replica = context;
     const struct tn__replica_group *group = tn__replica_led_group(replica, table, name, name_bytes);
-    return group != NULL && tn__replica_level(replica) >= TN_FEATURE_STRETCHING &&
-           !tn__replica_has_better_leader(group);
+    return group != NULL && !tn__replica_has_better_leader(group);
 }
 
 void tn__replica_follow_stretch(struct tn__replica_group *group, const struct tn_notice *notice)
@@ -49,9 +48,6 @@ void tn__replica_begin_times(struct tn__replica *replica)
 {
     const tn_time *stored = replica->lease_ns;
     tn__lease_follow_round_trips(replica->lease, &replica->round_trips);
-    if (replica->levels.known < TN_FEATURE_LEASE_TIMES) {
-        return;
-    }
     tn__lease_name_times(replica->lease);
     tn__lease_allow_stretching(replica->lease, may_stretch_lease, replica);
     for (uint32_t i = 0; i < TN_TABLES_MAX; i++) {

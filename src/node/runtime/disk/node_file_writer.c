@@ -51,20 +51,20 @@ static void say_who_is_no_member(const struct tn_node *node)
     }
 }
 
-static void say_what_was_found(const struct tn_node *node, bool is_new_on_purpose)
+static void say_what_was_found(const struct tn_node *node)
 {
     const struct tn__node_file *writer = &node->file_writer.node_file;
     const char *path = node->config.data_dir;
     const struct tn__roster *members = &writer->record.members;
     bool is_alone = __builtin_popcount(tn__roster_members(members)) == 1;
-    if (writer->bootstrapped && !is_new_on_purpose && is_alone) {
-        /* V4: a single node needs no bootstrap, so a lost directory looks like a first start. */
-        tn__node_log(node, TN_LEVEL_WARNING,
-                     "data directory %s is new: fencing tokens begin anew. If this node has run "
-                     "before, stop it and start it with its former directory",
-                     path);
-    } else if (writer->bootstrapped && is_new_on_purpose) {
+    if (writer->bootstrapped) {
         tn__node_log(node, TN_LEVEL_INFO, "data directory %s is new", path);
+    }
+    if (writer->is_founding && members->ceiling == 0) { /* F5 */
+        tn__node_log(node, TN_LEVEL_WARNING,
+                     "this machine has no valid date, so fencing tokens begin with small numbers, "
+                     "unless most members have one. If a storage has tokens of an earlier cluster, "
+                     "set the clock, and start all members with empty data directories");
     }
     if (is_alone && node->config.join_count > 0) {
         tn__node_report_alone(node, TN_LEVEL_INFO);
@@ -78,7 +78,7 @@ static void say_what_was_found(const struct tn_node *node, bool is_new_on_purpos
     }
 }
 
-void tn__node_file_writer_begin(struct tn_node *node, bool is_new_on_purpose)
+void tn__node_file_writer_begin(struct tn_node *node)
 {
     struct tn_lease_options *lease = &node->config.lease;
     const struct tn__node_file *writer = &node->file_writer.node_file;
@@ -90,7 +90,7 @@ void tn__node_file_writer_begin(struct tn_node *node, bool is_new_on_purpose)
     lease->configuration = record->configuration;
     lease->vanished_restart_wait_ns = record->vanished_ns;
     memcpy(lease->former_restart_wait_ns, record->restart_wait_ns, sizeof(record->restart_wait_ns));
-    say_what_was_found(node, is_new_on_purpose);
+    say_what_was_found(node);
 }
 
 /* The next record; under the mutex, which is let go meanwhile. */

@@ -42,6 +42,7 @@ int tn__node_found(const char *name, const char *cluster, const char *data_dir, 
     int error =
         config == NULL ? TN_ERROR_NO_MEMORY : tn__node_config_take(config, &options, why, why_size);
     if (error == 0) {
+        tn__file_posix_restrict_empty(config->data_dir);
         error = make_file(config, why, why_size);
     }
     free(config);

@@ -116,19 +116,6 @@ static void take_given(struct tn__applier *applier)
     atomic_store_explicit(&applier->taken, taken, memory_order_relaxed);
 }
 
-static void report_passed_over(struct tn_group *group)
-{
-    uint64_t slot = tn__executor_passed_over(group->executor);
-    if (slot != 0 && !group->passed_over_told) {
-        group->passed_over_told = true;
-        tn__node_log(group->node, TN_LEVEL_WARNING,
-                     "group %u: log entry %llu is for a state machine that this member has not "
-                     "registered, and is not executed here. The log is kept until the group is "
-                     "opened with that machine: register the same ones at all members",
-                     group->id, (unsigned long long)slot);
-    }
-}
-
 /* Once for each run, and not for the first failure: a machine may roll back now and then. */
 static void report_failed_commit(const struct tn_group *group, uint32_t failures_before)
 {
@@ -164,7 +151,6 @@ static tn_time run_group(struct tn_group *group, tn_time now)
         tn__executor_add_time(group->executor, took);
         group->is_slow = took >= SLOW_RUN_NS && took / executed >= SLOW_VALUE_NS;
     }
-    report_passed_over(group);
     report_failed_commit(group, failures);
     tn__group_record_stall(group, was_stuck);
     tn__group_report_covered(group);

@@ -19,6 +19,7 @@
 #include "common/base/random.h"
 #include "common/node_base/sizes.h"
 #include "node/runtime/group/node_group_delete.h"
+#include "node/runtime/group/node_group_halt.h"
 #include "node/runtime/group/node_group_export.h"
 #include "node/runtime/group/node_groups.h"
 #include "common/os/clock.h"
@@ -75,9 +76,6 @@ static int check_options(struct tn_node *node, const struct tn_group_options *op
     if (options->spread_leaders > 1) {
         return refuse(why, why_size, "spread_leaders: 0 or 1");
     }
-    if (options->wait_for_machines > 1) {
-        return refuse(why, why_size, "wait_for_machines: 0 or 1");
-    }
     if (options->accept_loss > 1) {
         return refuse(why, why_size, "accept_loss: 0 or 1");
     }
@@ -120,7 +118,6 @@ static struct tn_group *make_group(struct tn_node *node, const struct tn_group_o
     group->priority = options->priority;
     group->spreads_leaders = options->spread_leaders != 0;
     group->is_witnessed = node->config.is_witness && options->id != TN_CLUSTER_GROUP;
-    group->waits_for_machines = options->wait_for_machines != 0;
     group->calls_max = waiting; /* as many as its machine takes */
     group->calls_bytes_max = CALLS_BYTES_DEFAULT;
     group->value_bytes_max =
@@ -291,6 +288,7 @@ static int open_group(struct tn_node *node, const struct tn_group_options *optio
         error = tn__group_recover(made, options, why, why_size);
     }
     if (error == 0) {
+        tn__group_report_halt(made); /* the applier may never run a group that has halted already */
         error = tn__node_call(node, open_on_loop, made, true);
     }
     if (error != 0) {

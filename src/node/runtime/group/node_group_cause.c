@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "paxos/lease/quorum.h"
+#include "node/replica/durable/replica_budget.h"
 #include "node/runtime/group/group_name.h"
 #include "node/runtime/group/node_groups.h"
 
@@ -60,6 +61,19 @@ static bool has_quorum(const struct tn_group *group)
            2 * tn__members_in(reached & status.voters) > tn__members_in(status.voters);
 }
 
+/* K9: does a log wait, while a majority is connected [loop]? The group may have no leader just now,
+ * because a waiting one hands over. */
+static bool waits_for_checkpoint(const struct tn_group *group)
+{
+    const struct tn_node *node = group->node;
+    const struct tn__replica *replica = node->replica;
+    struct tn_log_status status;
+    tn_log_status(group->log, node->now, &status);
+    tn_member_set reached = tn__replica_view(replica).connected | 1U << node->config.self;
+    return tn__replica_sees_wait(replica) &&
+           2 * tn__members_in(reached & status.voters) > tn__members_in(status.voters);
+}
+
 static int check_quorum_on_loop(struct tn_node *node, void *argument)
 {
     const struct tn_group *group = argument;
@@ -96,19 +110,23 @@ void tn__group_explain(struct tn_group *group, const struct tn__call *call,
     } else if (call->conflicts == TN_CONFLICTS_MAX) {
         tn__text_add(&text, "other values for state machine %u came first %u times: try again",
                      call->envelope.machine, TN_CONFLICTS_MAX);
-    } else if (error == TN_ERROR_VERSION && call->prepared_bytes_max != 0 &&
-               tn_node_feature_level(group->node) < TN_FEATURE_PREPARED_VALUES) {
-        tn__text_add(&text,
-                     "prepare_value() needs feature level %u: start all members with this "
-                     "version of tenure",
-                     TN_FEATURE_PREPARED_VALUES);
     } else if (error == TN_ERROR_UNKNOWN || error == TN_ERROR_TIMEOUT ||
                error == TN_ERROR_NO_QUORUM) {
         result->cause = tn__group_describe_stall(group, &text) ? TN_ERROR_STALLED : TN_OK;
     }
     /* The error stays TN_ERROR_NO_QUORUM, because programs repeat a proposal after it. */
-    if (error == TN_ERROR_NO_QUORUM && result->cause == TN_OK &&
-        call->deadline <= group->node->now && has_quorum(group)) {
+    if (error != TN_ERROR_NO_QUORUM || result->cause != TN_OK ||
+        call->deadline > group->node->now) {
+        return;
+    }
+    if (waits_for_checkpoint(group)) {
+        result->cause = TN_ERROR_TIMEOUT;
+        tn__text_add(&text,
+                     "the time limit passed while %s waited for a checkpoint to free disk space, "
+                     "so the value has no effect. Give it more time, or see tenure status",
+                     tn__disk_budget_waits(&group->node->replica->disk_budget) ? "this member"
+                                                                               : "another member");
+    } else if (has_quorum(group)) {
         result->cause = TN_ERROR_TIMEOUT;
         tn__text_add(&text, "the time limit passed while the value waited for earlier ones, so it "
                             "has no effect. Give it more time, or propose fewer at once");

@@ -375,35 +375,3 @@ int tn_group_hold(struct tn_group *group, uint64_t slot)
     struct wish wish = {.group = group, .slot = slot};
     return tn__node_call(group->node, hold_on_loop, &wish, false);
 }
-
-/* Release c710730 has succeeded in both cases in which the log is kept here. */
-static int truncate_on_loop(struct tn_node *node, void *argument)
-{
-    const struct wish *wish = argument;
-    struct tn_group *group = wish->group;
-    if (node->stopping || !group->here) {
-        return TN_ERROR_CLOSED;
-    }
-    int error = tn__replica_truncate(node->replica, group->key, wish->slot, tn__node_enter(node),
-                                     tn__random_next(&node->random));
-    tn__node_leave(node);
-    if (error != TN_ERROR_NOT_FOUND && error != TN_ERROR_VERSION) {
-        return error;
-    }
-    if (!group->untruncated_told) {
-        group->untruncated_told = true;
-        tn__node_log(
-            node, TN_LEVEL_WARNING, "group %u: tn_group_truncate() keeps the log, as %s", group->id,
-            error == TN_ERROR_NOT_FOUND ? "a state machine needs all of it at each start. Give "
-                                          "that machine covered(), or save() and load()"
-                                        : "the cluster has feature level 1. Call it again when all "
-                                          "members have run this version");
-    }
-    return TN_OK;
-}
-
-int tn_group_truncate(struct tn_group *group, uint64_t slot)
-{
-    struct wish wish = {.group = group, .slot = slot};
-    return tn__node_call(group->node, truncate_on_loop, &wish, false);
-}

@@ -154,7 +154,7 @@ static int open_state(struct attempt *attempt, tn_time deadline, struct tn__text
         if (error == TN_ERROR_NOT_FOUND) {
             tn__text_add(why,
                          "a state machine can't save. Register each one here, with data_bytes, "
-                         "save(), or pin_files() and feature level 3");
+                         "save(), or pin_files()");
             return error;
         }
         if (error == TN_OK) {

@@ -30,9 +30,11 @@ void tn__group_report_halt(struct tn_group *group)
     enum tn_halt halt = tn__executor_halted(group->executor);
     if (halt == TN_HALT_MACHINE) {
         tn__node_log(group->node, TN_LEVEL_ERROR,
-                     "%s: the log needs a state machine that this member has not registered, so it "
-                     "applies nothing from log index %llu on. Open the group with that machine",
-                     tn__group_name(group->id).text,
+                     "%s: the log needs state machine %u, which this member has not registered, so "
+                     "it applies nothing from log index %llu on. Open the group with that machine. "
+                     "If it is retired, register one that discards its values and its saved state "
+                     "(docs/guides/upgrade_commands.md)",
+                     tn__group_name(group->id).text, tn__executor_missing_machine(group->executor),
                      (unsigned long long)tn__executor_executed(group->executor) + 1);
         return;
     }
@@ -52,26 +54,32 @@ static enum tn_halt halt_of(const struct tn_group *group)
     return halt != TN_HALT_LEFT ? halt : TN_HALT_NONE;
 }
 
-const char *tn__node_halt_fault(const struct tn_node *node, uint32_t *id)
+const struct tn_group *tn__node_halted_group(const struct tn_node *node)
 {
     const struct tn_group *group = node->groups != NULL ? node->groups->first : NULL;
     while (group != NULL && halt_of(group) == TN_HALT_NONE) {
         group = group->next;
     }
-    if (group == NULL) {
-        return NULL;
+    return group;
+}
+
+void tn__group_describe_halt(const struct tn_group *group, struct tn__text *text)
+{
+    enum tn_halt halt = halt_of(group);
+    if (halt == TN_HALT_DIFFERS) {
+        tn__text_add(text, STORE_DIFFERS);
+    } else if (halt == TN_HALT_MACHINE) {
+        tn__text_add(text, "a log waits for state machine %u, which this member has not registered",
+                     tn__executor_missing_machine(group->executor));
+    } else if (halt == TN_HALT_AHEAD) {
+        tn__text_add(text, "a state machine is ahead of its log, or has the state of a former "
+                           "cluster: see the messages of this member");
+    } else {
+        tn__text_add(
+            text,
+            "this member has halted at data that was written by a later version. " WHAT_TO_DO);
     }
-    if (id != NULL) {
-        *id = group->id;
+    if (group->id != TN_STORE_GROUP) {
+        tn__text_add(text, ". This concerns %s", tn__group_name(group->id).text);
     }
-    if (halt_of(group) == TN_HALT_DIFFERS) {
-        return STORE_DIFFERS;
-    }
-    if (halt_of(group) == TN_HALT_MACHINE) {
-        return "a log waits for a state machine that this member has not registered";
-    }
-    return halt_of(group) == TN_HALT_AHEAD
-               ? "a state machine is ahead of its log, or has the state of a former cluster: see "
-                 "the messages of this member"
-               : "this member has halted at data that was written by a later version. " WHAT_TO_DO;
 }

@@ -5,16 +5,20 @@
 
 #include <tenure/group.h>
 
+#include "common/base/text.h"
+
 /*
- * If the consensus group has stopped applying entries because it met data of a newer version, log
- * that, at most once after each tn_group_open(). Call it on the thread that applies the group's
- * entries.
+ * If the consensus group has stopped applying entries because it met data of a newer version or of
+ * a missing machine, log that, at most once after each tn_group_open(). Call it on the thread that
+ * opens the group, or that applies its entries.
  */
 void tn__group_report_halt(struct tn_group *group);
 
-/* The reason why a consensus group on this node has stopped applying entries, as a sentence without
- * quotation marks; NULL: no group has stopped. `id` gets that group's id, and may be NULL. Call it
- * on the event loop's thread. */
-const char *tn__node_halt_fault(const struct tn_node *node, uint32_t *id);
+/* A consensus group on this node that has stopped applying entries; NULL: there is none. Call it on
+ * the event loop's thread. */
+const struct tn_group *tn__node_halted_group(const struct tn_node *node);
+
+/* Add the reason why that group has stopped, as a sentence without quotation marks. */
+void tn__group_describe_halt(const struct tn_group *group, struct tn__text *text);
 
 #endif

@@ -192,8 +192,6 @@ static const char *group_refusal(enum tn__order_kind kind, int error)
         return kind == TN_ORDER_FOUND_GROUP
                    ? "it exists already, with other members. Add and remove members instead"
                    : "this change was cancelled, or a later one has undone it";
-    case TN_ERROR_VERSION:
-        return "members of its own need feature level 3: upgrade all members of the cluster";
     case TN_ERROR_NO_QUORUM:
         return "this member can't reach a majority of the voters: see tenure status";
     case TN_ERROR_WRONG_CONFIGURATION:

@@ -49,7 +49,8 @@ static int check_options(const struct tn_group *group, const struct tn_propose_o
     if ((options->client == 0) != (options->sequence == 0) ||
         (options->register_client != 0 &&
          (options->client != 0 || options->machine != TN_MACHINE_NONE ||
-          options->leader_version != 0))) {
+          options->leader_version != 0)) ||
+        (options->without_machine != 0 && options->machine != TN_MACHINE_NONE)) {
         return TN_ERROR_INVALID;
     }
     if (options->machine != TN_MACHINE_NONE && find_machine(group, options->machine) == NULL) {
@@ -61,7 +62,20 @@ static int check_options(const struct tn_group *group, const struct tn_propose_o
     return tn__executor_error(group->executor);
 }
 
-static int check_value(const struct tn_group *group, const struct tn_propose_value *value,
+/* The result would be TN_OK, although no machine has executed the value. */
+static int refuse_unnamed_machine(struct tn_group *group)
+{
+    if (!atomic_exchange(&group->unnamed_machine_told, true)) {
+        tn__node_log(group->node, TN_LEVEL_ERROR,
+                     "group %u: a value is refused, because it names no state machine. Set "
+                     "`machine` in tn_propose_options, for example to %u. For a value that no "
+                     "machine is to execute, set `without_machine`",
+                     group->id, group->machines[0].id);
+    }
+    return TN_ERROR_INVALID;
+}
+
+static int check_value(struct tn_group *group, const struct tn_propose_value *value,
                        const struct tn_propose_options *options)
 {
     if (value->count > 0 && options->register_client != 0) {
@@ -69,6 +83,10 @@ static int check_value(const struct tn_group *group, const struct tn_propose_val
     }
     if (value->count > group->value_bytes_max) {
         return TN_ERROR_TOO_LARGE;
+    }
+    if (value->count > 0 && options->machine == TN_MACHINE_NONE && options->without_machine == 0 &&
+        group->machines_count > 0) {
+        return refuse_unnamed_machine(group);
     }
     return value->bytes == NULL && value->count > 0 ? TN_ERROR_INVALID : 0;
 }
@@ -94,22 +112,16 @@ static bool admit(struct tn_group *group, uint32_t count, uint64_t bytes)
 
 /* ---- Calls ----------------------------------------------------------------------------------- */
 
-/* The errors do not show why a chosen id was refused. Only the executor gives these errors. */
+/* The error does not show why a chosen id was refused. Only the executor gives this error. */
 static void report_chosen_id(struct tn_group *group, const struct tn__call *call, int error)
 {
-    bool is_early = error == TN_ERROR_EVICTED && call->envelope.sequence == 1 &&
-                    call->envelope.level < TN_FEATURE_CHOSEN_IDS &&
-                    !tn__executor_has_clients(group->executor);
-    if ((is_early || error == TN_ERROR_FULL) && !group->chosen_id_told) {
+    if (error == TN_ERROR_FULL && !group->chosen_id_told) {
         group->chosen_id_told = true;
-        tn__node_log(
-            group->node, TN_LEVEL_ERROR,
-            "group %u: the once-only id %llu is refused, as %s, or get ids with register_client",
-            group->id, (unsigned long long)call->envelope.client,
-            is_early ? "ids that a program chooses need feature level 2. Start all members with "
-                       "this version"
-                     : "the group has no place for more ids that a program chooses. Use the former "
-                       "ids again");
+        tn__node_log(group->node, TN_LEVEL_ERROR,
+                     "group %u: the once-only id %llu is refused, as the group has no place for "
+                     "more ids that a program chooses. Use the former ids again, or get ids with "
+                     "register_client",
+                     group->id, (unsigned long long)call->envelope.client);
     }
 }
 

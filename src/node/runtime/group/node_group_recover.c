@@ -91,8 +91,12 @@ static void explain_failed_survival(struct tn__executor *executor, enum tn__open
 {
     char stall[TN_WHY_BYTES_MAX + 1];
     const char *reason = tn_strerror(error);
-    if (tn__executor_halted(executor) != TN_HALT_NONE) {
-        reason = "it needs another state machine, or a later version";
+    if (tn__executor_halted(executor) == TN_HALT_MACHINE) {
+        (void)snprintf(stall, sizeof(stall), "state machine %u is not registered",
+                       tn__executor_missing_machine(executor));
+        reason = stall;
+    } else if (tn__executor_halted(executor) != TN_HALT_NONE) {
+        reason = "it needs a later version";
     } else if (tn__executor_describe_stall(executor, stall, sizeof(stall))) {
         reason = stall;
     } else if (executor->files.failure[0] != '\0') {
@@ -272,7 +276,6 @@ int tn__group_recover(struct tn_group *group, const struct tn_group_options *opt
         .recovery = &group->groups->store.recovery,
         .roster = &roster,
         .decides_members = group->id == TN_CLUSTER_GROUP,
-        .level = tn_node_feature_level(group->node),
         .once_clients_max = TN_ONCE_CLIENTS_MAX,
         .log = {.self = (uint16_t)config->self,
                 .group = group->id,
@@ -283,7 +286,6 @@ int tn__group_recover(struct tn_group *group, const struct tn_group_options *opt
                 .drift_ppm = config->lease.drift_ppm,
                 .restart_word = config->lease.restart_word},
         .executor = {.node = config->ids[config->self],
-                     .waits_for_machines = group->waits_for_machines,
                      .is_witness = group->is_witnessed,
                      .halts_if_different = group->id == TN_STORE_GROUP,
                      .compare_every_ns = config->compare_every_ns,

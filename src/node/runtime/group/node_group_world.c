@@ -91,7 +91,9 @@ static void world_stray(void *context, uint32_t member, uint32_t id)
     } else if (id == TN_STORE_GROUP && node->config.store) {
         node->front.on_store_missing(node->front.context);
     } else if (id == TN_STORE_GROUP && !node->config.is_witness) {
-        warn_of_store(node);
+        if ((node->config.roster.voters >> member & 1U) != 0) { /* a follower alone has no store */
+            warn_of_store(node);
+        }
     } else if (node->groups != NULL && !node->groups->stopped && !node->config.is_witness) {
         tn__group_hear_other_key(node->groups, member, id, node->now);
     }
@@ -178,6 +180,15 @@ static void world_transfer_progress(void *context, uint32_t key, tn_node_id peer
     char name[TN_MEMBER_NAME_BYTES_MAX + 1];
     char amount[96];
     struct tn__text text;
+    tn__node_member_name(context, peer, name);
+    if (progress->stage == TN_TRANSFER_OUTRUN) {
+        tn__node_log(context, TN_LEVEL_WARNING,
+                     "%s: member %s can't catch up: the writes are faster than its copy of a "
+                     "snapshot, and this member needs the disk space. Check that member's "
+                     "bandwidth and disk, write less, or enlarge this disk",
+                     tn__group_name(key & TN_GROUP_ID_MAX).text, name);
+        return;
+    }
     tn__text_init(&text, amount, sizeof(amount));
     if (progress->total_bytes != 0) {
         tn__text_add(&text, ", %llu bytes in all", (unsigned long long)progress->total_bytes);
@@ -185,7 +196,6 @@ static void world_transfer_progress(void *context, uint32_t key, tn_node_id peer
     if (progress->stage == TN_TRANSFER_RUNNING) {
         tn__text_add(&text, ", %llu bytes so far", (unsigned long long)progress->bytes);
     }
-    tn__node_member_name(context, peer, name);
     tn__node_log(context, TN_LEVEL_INFO, "%s: %s %s %s (log index %llu%s)",
                  tn__group_name(key & TN_GROUP_ID_MAX).text, stages[progress->stage],
                  progress->is_sender ? "sending a snapshot to" : "receiving a snapshot from", name,

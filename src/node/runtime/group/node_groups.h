@@ -300,7 +300,6 @@ struct tn_group {
     _Atomic uint32_t mode; /* of the options, until the log shows another one */
     uint32_t priority;
     bool spreads_leaders;
-    bool waits_for_machines;
     bool is_witnessed;
     int32_t table; /* LEASED: of the lease */
     uint32_t calls_max;
@@ -341,12 +340,13 @@ struct tn_group {
     /* Of the thread that runs the group. */
     bool is_slow;     /* its last executions were */
     bool was_stalled; /* `stall` is not empty */
-    bool passed_over_told;
     bool halt_told;
     bool too_large_told;
     bool chosen_id_told;
     struct tn_group *back_next;
     struct tn__callback_slot callback_slot;
+
+    _Atomic bool unnamed_machine_told; /* set by any thread that proposes */
 
     pthread_mutex_t stall_mutex;
     char stall[TN_WHY_BYTES_MAX + 1]; /* why a machine is being retried; "": none is */
@@ -372,9 +372,8 @@ struct tn_group {
     tn_time lag_since;     /* when the present lag began; 0: there is none */
     tn_time unfounded_at;  /* a refused founding is not reported before; 0: none was refused */
     struct tn__group_members_report reported;
-    bool unreadable_told;  /* the log could not be read back */
-    bool unloadable_told;  /* a machine can't load the checkpoint of another member */
-    bool untruncated_told; /* tn_group_truncate() has kept the log */
+    bool unreadable_told; /* the log could not be read back */
+    bool unloadable_told; /* a machine can't load the checkpoint of another member */
 
     struct tn_leadership leadership; /* the last call of on_leadership() */
     bool is_leadership_due;          /* the group is in groups->leadership_due */

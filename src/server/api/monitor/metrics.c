@@ -77,8 +77,6 @@ static void write_node(struct tn__text *text, const struct tn_node_status *statu
     value(text, "tenure_owned", "names that this node owns", lease->owned_count);
     seconds(text, "tenure_restart_wait_seconds", "time until this node votes, after a restart",
             restart_wait);
-    seconds(text, "tenure_quarantine_seconds", "former name of tenure_restart_wait_seconds",
-            restart_wait);
     seconds(text, "tenure_up_seconds", "since this node was opened", status->up_ns);
     value(text, "tenure_ceiling", "the ceiling of ballot counters in the node file",
           lease->ceiling);
@@ -157,8 +155,6 @@ static void write_counters(struct tn__text *text, const struct tn__metrics *metr
     value(text, "tenure_lease_" #name "_total", sentence, lease->name);
     TN_LEASE_COUNTER_TABLE(WRITE_LEASE)
 #undef WRITE_LEASE
-    value(text, "tenure_lease_quarantined_total", "former name of tenure_lease_waiting_total",
-          lease->waiting);
 #define WRITE_NODE(name, sentence) value(text, "tenure_node_" #name "_total", sentence, node->name);
     TN_NODE_COUNTER_TABLE(WRITE_NODE)
 #undef WRITE_NODE

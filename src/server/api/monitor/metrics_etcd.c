@@ -230,7 +230,7 @@ static void write_store(struct tn__text *text, const struct tn__etcd_metrics *me
          metrics->counters.sent_bytes},
         {"etcd_debugging_lease_granted_total", counter, "leases granted", counters->leases_granted},
         {"etcd_debugging_lease_renewed_total", counter, "renewals of leases",
-         counters->leases_renewed + metrics->counters.renewed_again},
+         counters->leases_renewed},
         {"etcd_debugging_lease_revoked_total", counter, "leases that were revoked or are over",
          counters->leases_ended},
         {"etcd_debugging_server_lease_expired_total", counter, "leases that are over",

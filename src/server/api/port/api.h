@@ -258,6 +258,9 @@ struct tn__connection {
     bool monitors;   /* it came to listen_metrics: only monitors are served */
     uint8_t refusal; /* spare: the enum tn__api_error that most requests are answered with */
     json_t *reports; /* an answer about locks that waits for the other members; else NULL */
+
+    bool has_valid_token; /* the service has accepted the token of its request */
+    bool is_kind_check;   /* its request is the acquire of a durable lock's check */
     struct tn__member_change change; /* of the last request to change members */
     struct tn__api_names *names;     /* that it points to; NULL: there was none about a group */
     tn_time at;           /* READING: of the first byte of the request, or the end of the last */
@@ -278,6 +281,7 @@ struct tn__connection {
     struct tn__connection *next_dirty;
     struct tn__connection *next_dead;
     struct tn__connection *next_watcher;
+    struct tn__api_rotation *rotation; /* in which it waits; valid while it is `queued` */
     struct tn__connection *queue_next;
     struct tn__connection *queue_before;
     struct tn__api_watch watch;
@@ -300,6 +304,12 @@ struct tn__api_queue {
     struct tn__connection *last;
 };
 
+struct tn__api_rotation {
+    struct tn__api_queue queues[TN_API_QUEUES];
+    uint32_t next;  /* the queue that is served next */
+    uint32_t count; /* of connections in all queues */
+};
+
 struct tn__api {
     struct tn__lock_service locks; /* must be the first field */
     struct tn_node *node;
@@ -319,9 +329,9 @@ struct tn__api {
     struct tn__connection *dead;
     struct tn__connection *watchers;
     struct tn__connection *serving; /* the one whose request is being taken; else NULL */
-    struct tn__api_queue queues[TN_API_QUEUES];
-    uint32_t queue_at; /* the queue that is looked at next */
-    uint32_t queued_count;
+    struct tn__api_rotation requests;
+    struct tn__api_rotation handshakes;
+    uint32_t queued_count; /* in both */
     struct tn__turn_budget budget;
     uint32_t refusals_logged;   /* refused TLS connections logged since the last sweep */
     tn_time sweep_at;           /* TN_TIME_NEVER: no client is connected */
@@ -341,7 +351,7 @@ struct tn__api {
     struct tn__shares watcher_places;
     struct tn__shares blocks;  /* of unread output */
     struct tn__shares answers; /* blocks, too: see "Room" in etcd_form.h */
-    /* Rings of calls that wait for room, by their clients as `queues`. */
+    /* Rings of calls that wait for room, by their clients as `requests`. */
     struct tn__etcd_port_call *roomless[TN_API_QUEUES];
     bool may_have_room;                 /* one of these calls may go on */
     struct tn__etcd_port_call *yielded; /* calls that go on in the next turn */
@@ -530,8 +540,10 @@ void tn__api_check_user(struct tn__api_call *request, const char *path, enum tn_
 void tn__api_refresh_token(struct tn__connection *connection);
 
 /* Has the client of a request that waits or streams lost its certificate or its user since? `lease`
- * is the name that it is about to be granted, or none. A lost right to that lock counts, too. */
-bool tn__api_has_lost_access(const struct tn__connection *connection, struct tn__span lease);
+ * is the name that it is about to be granted, or none. A lost right to that lock counts, too.
+ * `right` is ACQUIRE for a new lock, and otherwise READ. */
+bool tn__api_has_lost_access(const struct tn__connection *connection, enum tn__right right,
+                             struct tn__span lease);
 
 /* Does this member's store lack the record of the connection's certificate? Then the connection
  * ends, because a client reads a new certificate only when it connects. Requests under way still
@@ -573,9 +585,6 @@ void tn__api_json_token(json_t *object, uint64_t token);
 
 /* ---- api_refusal.c ----------------------------------------------------------------------- */
 
-/* The reason, in a message, why a request is not passed on to another member. */
-#define TN_API_NOT_FORWARDED "members pass requests on only from feature level 5 on"
-
 /* Write the sentence for a refusal of a lock, and return its error; or answer with both. */
 enum tn__api_error tn__api_refusal_say(const struct tn__api *api,
                                        const struct tn__lock_answer *answer, struct tn__text *text);
@@ -588,6 +597,11 @@ const char *tn__api_member_name(const struct tn__api *api, tn_node_id node);
 json_t *tn__api_hint(const struct tn__api *api, tn_node_id node, tn_time remaining);
 
 /* ---- api_lock.c -------------------------------------------------------------------------- */
+
+/* These two read an acquire before its fields are checked. Is it for a lock that the client has?
+ * Is it that of a durable lock's check (common/locks/other_kind.h)? */
+bool tn__api_keeps_lock(const struct tn__api_call *call);
+bool tn__api_is_kind_check(const struct tn__api_call *call);
 
 void tn__api_acquire(struct tn__api_call *call);
 void tn__api_renew(struct tn__api_call *call);

@@ -16,42 +16,23 @@
 
 /* ---- Web pages --------------------------------------------------------------------------- */
 
-/* Has one of the comma-separated URLs this host? */
-static bool url_is_at(const char *urls, const char *host)
-{
-    char name[TN_CLIENT_URL_BYTES_MAX + 1];
-    for (const char *site = strstr(urls, "://"); site != NULL; site = strstr(site + 3, "://")) {
-        snprintf(name, sizeof(name), "%.*s", (int)strcspn(site + 3, ":/,"), site + 3);
-        if (tn__http_host_is(host, name)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Names with a domain that this node is called by, which no other site can have. */
 static bool is_own_name(const struct tn__api *api, const char *host)
 {
     const struct tn__node_config *config = tn__node_config_of(api->node);
     char name[256] = "";
     (void)gethostname(name, sizeof(name) - 1);
-    if (tn__http_host_is(host, name) || url_is_at(config->client_urls, host)) {
-        return true;
+    bool is_own = tn__http_host_is_among(host, name) ||
+                  tn__http_host_is_among(host, config->client_urls) ||
+                  tn__http_host_is_among(host, config->listen_client) ||
+                  tn__http_host_is_among(host, config->listen_metrics);
+    for (uint32_t i = 0; i < config->members_count && !is_own; i++) {
+        is_own = tn__http_host_is_among(host, config->members[i].addresses);
     }
-    for (uint32_t i = 0; i < config->members_count; i++) {
-        struct tn__address address;
-        enum tn__scheme scheme;
-        for (const char *list = config->members[i].addresses;
-             tn__address_next(&list, &address, &scheme);) {
-            if (tn__http_host_is(host, address.host)) {
-                return true;
-            }
-        }
-    }
-    return false;
+    return is_own;
 }
 
-/* False for a unix socket: web pages cannot call it, so its clients may write any host. */
+/* False for a unix socket: a browser cannot call it, so its clients may write any host. */
 static bool is_on_loopback(const struct tn__connection *connection)
 {
     struct tn__address remote;
@@ -59,20 +40,22 @@ static bool is_on_loopback(const struct tn__connection *connection)
            tn__address_is_loopback(&remote);
 }
 
-/* A browser sends Origin with each POST. So this request is not from a web page, and its Host may
- * be whatever a proxy has passed on. */
-static bool is_from_etcd_client(const struct tn__api_call *call)
+static bool needs_own_name(const struct tn__api_call *call)
 {
     const struct tn__http_request *request = &call->connection->request;
-    return request->method == TN__HTTP_POST && !request->given[TN__HTTP_FIELD_ORIGIN] &&
-           tn__etcd_is_asked(call->api, &call->target);
+    return tn__http_needs_own_name(&(struct tn__http_caller){
+        .is_plain = tn__stream_tls(call->connection->stream) == NULL,
+        .has_origin = request->given[TN__HTTP_FIELD_ORIGIN],
+        .is_program = request->given[TN__HTTP_FIELD_CLIENT],
+        .is_on_loopback = is_on_loopback(call->connection),
+        .is_etcd_post =
+            request->method == TN__HTTP_POST && tn__etcd_is_asked(call->api, &call->target)});
 }
 
 /* Is it a read of the node's own page, through a proxy that has replaced Host? */
 static bool is_read_of_own_page(const struct tn__http_request *request, enum tn__right right)
 {
-    return request->given[TN__HTTP_FIELD_REQUESTED_WITH] &&
-           (right == TN_RIGHT_PUBLIC || right == TN_RIGHT_READ || right == TN_RIGHT_ROOT_READ);
+    return request->given[TN__HTTP_FIELD_REQUESTED_WITH] && tn__access_only_reads(right);
 }
 
 static bool refuse_pages(struct tn__api_call *call, enum tn__right right)
@@ -98,14 +81,12 @@ static bool refuse_pages(struct tn__api_call *call, enum tn__right right)
                      request->origin);
         return false;
     }
-    bool is_plain = tn__stream_tls(call->connection->stream) == NULL;
-    if (host[0] != '\0' && is_plain && !tn__http_host_is_local(host) &&
-        !is_from_etcd_client(call) && is_on_loopback(call->connection) &&
+    if (host[0] != '\0' && !tn__http_host_is_local(host) && needs_own_name(call) &&
         !is_own_name(call->api, host)) {
         tn__api_fail(call->connection, TN_API_ERROR_FORBIDDEN, NULL,
-                     "\"%.100s\" is not known as a name of this machine: call it as localhost, by "
-                     "its address, or as --advertise-client says. Behind nginx, use the line: "
-                     "proxy_set_header Host $proxy_host;",
+                     "\"%.100s\" is not known as a name of this machine: call it as localhost or "
+                     "by its address, or add the name to --advertise-client. Behind nginx, use the "
+                     "line: proxy_set_header Host $proxy_host;",
                      host);
         return false;
     }
@@ -124,6 +105,7 @@ struct tn__access_policy tn__api_policy_of(const struct tn__api *api,
     bool has_token = client->token != NULL && client->token[0] != '\0';
     const json_t *permissions = api->permissions;
     struct tn__access_policy policy = {
+        .expects_auth = tn__auth_state_expects(api),
         .requires_login = config->login_required,
         .is_strict = is_strict,
         .is_derived = client->is_derived,
@@ -190,7 +172,7 @@ static void refuse_by_file(struct tn__api_call *call, enum tn__right right)
 {
     struct tn__connection *connection = call->connection;
     const json_t *name = json_object_get(call->body, "name");
-    if (right == TN_RIGHT_LOCK) {
+    if (right == TN_RIGHT_ACQUIRE || right == TN_RIGHT_LOCK) {
         tn__api_fail(connection, TN_API_ERROR_FORBIDDEN, NULL,
                      "client \"%.64s\" may not lock \"%.*s\": the permission file lists no such "
                      "name under its \"locks\"",
@@ -245,6 +227,11 @@ enum tn__api_admission tn__api_admit(struct tn__api_call *call, enum tn__right r
     }
     if (verdict == TN_ACCESS_NOT_IN_FILE) {
         refuse_by_file(call, right);
+    } else if (verdict == TN_ACCESS_NO_LOGIN) {
+        tn__api_fail(connection, TN_API_ERROR_NO_QUORUM, json_pack("{s:s}", "cause", "unchecked"),
+                     "authentication is on, and this node has no store with users, so it can't "
+                     "check the client's rights: use another member, or give this one "
+                     "--permissions");
     } else {
         tn_assert(user == TN_USER_NO_STORE);
         tn__api_fail(connection, TN_API_ERROR_UNAUTHORIZED, NULL,

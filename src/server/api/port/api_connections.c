@@ -390,7 +390,8 @@ static void look_at_limits(struct tn__connection *connection, tn_time now)
                     "its certificate has expired. Make a new one: tenure cert NAME");
         return;
     }
-    if (lasts(connection) && tn__api_has_lost_access(connection, (struct tn__span){0})) {
+    if (lasts(connection) &&
+        tn__api_has_lost_access(connection, TN_RIGHT_READ, (struct tn__span){0})) {
         tn__api_end_access(connection);
         return;
     }

@@ -19,6 +19,7 @@
 #include "server/api/v3/etcd_form.h"
 #include "server/api/v3/etcd_host.h"
 #include "server/kv/kv_certificates.h"
+#include "common/base/numbers.h"
 #include "node/runtime/node_conditions.h"
 #include "node/runtime/node_obstacles.h"
 
@@ -34,7 +35,9 @@ struct login_call {
 
 static void grant(struct tn__etcd_call *call)
 {
+    bool has_valid_token = call->client.since != 0;
     struct tn__connection *connection = tn__etcd_leave(call);
+    connection->has_valid_token = has_valid_token;
     connection->state = TN_API_AUTHORIZED;
     tn__api_queue(connection);
 }
@@ -110,6 +113,26 @@ static void refuse_with_explanation(struct tn__etcd_call *call, uint32_t code)
                  NULL, "%s", message);
 }
 
+static void refuse_user(struct tn__etcd_call *call)
+{
+    char message[TN_API_MESSAGE_BYTES_MAX];
+    struct tn__text text;
+    tn__text_init(&text, message, sizeof(message));
+    if (call->denial == TN_ACCESS_NO_LOCK_KEY) {
+        tn__text_add(&text,
+                     "user \"%.*s\" lacks the right to write the key \"%.*s\", which this lock "
+                     "needs: give it with tenure role grant",
+                     (int)call->client.user.count, (const char *)call->client.user.at,
+                     (int)tn__smaller(call->lock_name.count, 100),
+                     (const char *)call->lock_name.at);
+    } else {
+        tn__text_add(&text, "only a user with the role root may %s",
+                     call->route->right == TN_RIGHT_OPERATE ? "end or hand over a lock"
+                                                            : "change the members or a leader");
+    }
+    tn__api_fail(tn__etcd_leave(call), TN_API_ERROR_FORBIDDEN, NULL, "%s", message);
+}
+
 static void refuse(struct tn__etcd_call *call, uint32_t code, const char *message)
 {
     bool changes_cluster = call->route->right == TN_RIGHT_CLUSTER;
@@ -118,6 +141,10 @@ static void refuse(struct tn__etcd_call *call, uint32_t code, const char *messag
     bool is_denied = code == CODE_PERMISSION_DENIED || is_error(message, TN_ETCD_ERROR_USER_EMPTY);
     if (is_denied && tn__access_explains(call->policy)) {
         refuse_with_explanation(call, code);
+        return;
+    }
+    if (code == CODE_PERMISSION_DENIED) {
+        refuse_user(call);
         return;
     }
     struct tn__connection *connection = tn__etcd_leave(call);
@@ -131,9 +158,6 @@ static void refuse(struct tn__etcd_call *call, uint32_t code, const char *messag
     } else if (code == CODE_UNAUTHENTICATED) {
         tn__api_fail(connection, TN_API_ERROR_UNAUTHORIZED,
                      is_auth_off ? json_pack("{s:b}", "auth_enabled", false) : NULL, "%s", message);
-    } else if (code == CODE_PERMISSION_DENIED) {
-        tn__api_fail(connection, TN_API_ERROR_FORBIDDEN, NULL,
-                     "only a user with the role root may change the members or a leader");
     } else if (tn__etcd_error_refuses_write(error)) {
         tn__api_fail(connection,
                      error == TN_ETCD_ERROR_ISOLATED ? TN_API_ERROR_CONFLICT
@@ -171,7 +195,7 @@ static bool find_lock_name(struct tn__api_call *request, enum tn__right right,
 {
     const char *given = json_string_value(json_object_get(request->body, "name"));
     bool has_id = json_object_get(request->body, "holding") != NULL;
-    if ((right == TN_RIGHT_LOCK || has_id) && given != NULL) {
+    if ((right != TN_RIGHT_READ || has_id) && given != NULL) {
         *name = tn__span_of(given);
     } else if (has_id) {
         struct tn__lock_id lock;
@@ -188,14 +212,21 @@ static bool find_lock_name(struct tn__api_call *request, enum tn__right right,
     return true;
 }
 
+/* Is authentication on, though this member's copy does not show that yet? */
+static bool is_auth_ahead(const struct tn__api *api)
+{
+    return tn__auth_state_expects(api) && tn__auth_state_version(api) % 2 == 0;
+}
+
 void tn__api_check_user(struct tn__api_call *request, const char *path, enum tn__right right)
 {
     static const struct tn__etcd_form form = {.refuse = refuse, .leave = leave, .free = free_call};
     struct tn__connection *connection = request->connection;
     const char *token = tn__api_token(connection);
-    const struct tn__access_policy policy = tn__api_policy(connection, token, request->body);
+    struct tn__access_policy policy = tn__api_policy(connection, token, request->body);
+    policy.is_kind_check = connection->is_kind_check;
     struct tn__span name = {0};
-    if (tn__access_roles_guard_locks(policy) && !find_lock_name(request, right, &name)) {
+    if (tn__access_needs_lock_key(right, policy) && !find_lock_name(request, right, &name)) {
         return;
     }
     struct login_call *login = calloc(1, sizeof(*login) + name.count);
@@ -204,8 +235,12 @@ void tn__api_check_user(struct tn__api_call *request, const char *path, enum tn_
         return;
     }
     /* Do a linearizable read (TN_ETCD_LATEST) before checking the right to change the cluster. A
-     * member that lags may not know yet that authentication is on, or that a role was revoked. */
-    uint8_t traits = TN_ETCD_NEEDS_STORE | (right == TN_RIGHT_CLUSTER ? TN_ETCD_LATEST : 0);
+     * member that lags may not know yet that authentication is on, or that a role was revoked.
+     * A lock waits for that read only if this member's copy is known to lag in that way. */
+    bool lags = is_auth_ahead(request->api);
+    bool needs_latest = right == TN_RIGHT_CLUSTER ||
+                        (lags && (right == TN_RIGHT_ACQUIRE || right == TN_RIGHT_OPERATE));
+    uint8_t traits = TN_ETCD_NEEDS_STORE | (needs_latest ? TN_ETCD_LATEST : 0);
     login->route = (struct tn__etcd_route){.serve = grant, .right = right, .traits = traits};
     login->path = path;
     struct tn__etcd_call *call = &login->port.call;
@@ -243,28 +278,38 @@ void tn__api_refresh_token(struct tn__connection *connection)
 
 /* ---- Requests that last ---------------------------------------------------------------------- */
 
-bool tn__api_has_lost_access(const struct tn__connection *connection, struct tn__span lease)
+static enum tn__access_verdict check_again(const struct tn__connection *connection,
+                                           enum tn__right right, struct tn__span lease)
 {
     struct tn__api *api = connection->api;
     const struct tn__api_client client = tn__api_client_of(connection, tn__api_token(connection));
-    const struct tn__access_policy policy = tn__api_policy_of(api, &client, (struct tn__span){0});
+    const struct tn__span name =
+        lease.count > 0 ? tn__long_names_whole(api, (const char *)lease.at, lease.count) : lease;
+    struct tn__access_policy policy = tn__api_policy_of(api, &client, name);
+    policy.is_kind_check = connection->is_kind_check;
     struct tn__etcd_asker asker = {.token = client.token,
                                    .certified_user = client.user,
                                    .certificate = tn__api_credential(api, &client),
-                                   .was_admitted = true};
-    bool needs_user =
-        tn__access_decide(TN_RIGHT_READ, policy, TN_USER_UNCHECKED) == TN_ACCESS_CHECK_USER;
-    if (api->store == NULL || (!needs_user && asker.certificate.user.count == 0)) {
-        return false;
+                                   .was_admitted = connection->has_valid_token};
+    enum tn__access_verdict verdict = tn__access_decide(right, policy, TN_USER_UNCHECKED);
+    if (api->store == NULL) {
+        return right == TN_RIGHT_ACQUIRE ? tn__access_decide(right, policy, TN_USER_NO_STORE)
+                                         : TN_ACCESS_GRANTED;
     }
-    if (lease.count > 0 && tn__access_roles_guard_locks(policy)) {
-        asker.lock_name = tn__long_names_whole(api, (const char *)lease.at, lease.count);
+    if (verdict != TN_ACCESS_CHECK_USER && asker.certificate.user.count == 0) {
+        return verdict;
     }
-    enum tn__access_verdict verdict =
-        tn__etcd_check_access(&api->store->service, TN_RIGHT_READ, policy, &asker);
-    return verdict == TN_ACCESS_AUTH_OFF
-               ? client.is_derived
-               : verdict != TN_ACCESS_GRANTED && verdict != TN_ACCESS_CHECK_USER;
+    asker.lock_name = tn__access_needs_lock_key(right, policy) ? name : asker.lock_name;
+    return tn__etcd_check_access(&api->store->service, right, policy, &asker);
+}
+
+bool tn__api_has_lost_access(const struct tn__connection *connection, enum tn__right right,
+                             struct tn__span lease)
+{
+    enum tn__access_verdict verdict = check_again(connection, right, lease);
+    return verdict == TN_ACCESS_AUTH_OFF     ? connection->is_derived
+           : verdict == TN_ACCESS_CHECK_USER ? right == TN_RIGHT_ACQUIRE
+                                             : verdict != TN_ACCESS_GRANTED;
 }
 
 bool tn__api_lacks_record(const struct tn__connection *connection)
@@ -288,7 +333,17 @@ void tn__api_end_access(struct tn__connection *connection)
         return;
     }
     tn__api_lock_gone(connection);
-    tn__api_fail(
-        connection, TN_API_ERROR_FORBIDDEN, NULL,
-        "the client's certificate, user or right to this lock was revoked while it waited");
+    const struct tn__access_policy policy = tn__api_policy(connection, NULL, NULL);
+    bool has_user = connection->has_valid_token || connection->user[0] != '\0';
+    if (!policy.has_file && !policy.requires_login && is_auth_ahead(connection->api)) {
+        tn__api_fail(connection, TN_API_ERROR_NO_QUORUM, with_cause("unchecked"),
+                     "this member can't check the client's rights yet: try again");
+    } else if (has_user || policy.has_file) {
+        tn__api_fail(
+            connection, TN_API_ERROR_FORBIDDEN, NULL,
+            "the client's certificate, user or right to this lock was revoked while it waited");
+    } else {
+        tn__api_fail(connection, TN_API_ERROR_UNAUTHORIZED, NULL,
+                     "authentication was turned on while the client waited: log in, and ask again");
+    }
 }

@@ -240,6 +240,17 @@ static enum tn__rbac front_rbac(void *context)
     return is_on ? TN_RBAC_ON : TN_RBAC_OFF;
 }
 
+static enum tn__rbac front_latest_rbac(void *context)
+{
+    struct tn__etcd_store *store = ((const struct tn__api *)context)->store;
+    if (!atomic_load(&store->is_wanted)) {
+        return TN_RBAC_OFF; /* a member that opens its store makes all others open theirs */
+    }
+    bool is_recent = tn__service_is_recent(&store->service, tn__clock_now());
+    enum tn__rbac rbac = front_rbac(context);
+    return rbac == TN_RBAC_OFF && !is_recent ? TN_RBAC_UNKNOWN : rbac;
+}
+
 static uint64_t front_revision(void *context)
 {
     struct tn__etcd_store *store = ((const struct tn__api *)context)->store;
@@ -380,6 +391,7 @@ static int open_api(struct tn_node *node, char *why, size_t why_size)
         .is_reserved = front_is_reserved,
         .reserved = front_reserved,
         .rbac = front_rbac,
+        .latest_rbac = front_latest_rbac,
         .calling = front_calling,
         .revision = front_revision,
         .store_conditions = front_store_conditions,

@@ -49,7 +49,7 @@ static const struct route routes[] = {
      "/v1/acquire",
      tn__api_acquire,
      {"name", "table", "wait_ms", "ttl_ms", "label", "priority", "session", "request_id", "adopt"},
-     LOCK,
+     TN_RIGHT_ACQUIRE,
      false},
     {TN__HTTP_POST, "/v1/renew", tn__api_renew, {"holding", "ttl_ms"}, LOCK, false},
     /* A client that lost its rights in the permission file may still release its lock. */
@@ -62,7 +62,12 @@ static const struct route routes[] = {
     {TN__HTTP_GET, "/v1/watch", tn__api_watch, {"name", "prefix", "table"}, READ, false},
     {TN__HTTP_GET, "/v1/status", tn__api_status, {NULL}, READ, true},
     {TN__HTTP_GET, "/v1/groups", tn__api_groups, {"after", "limit"}, READ, false},
-    {TN__HTTP_GET, "/v1/groups/members", tn__api_group_members, {"after", "limit"}, READ, false},
+    {TN__HTTP_GET,
+     "/v1/groups/members",
+     tn__api_group_members,
+     {"after", "limit", "linearizable"},
+     READ,
+     false},
     {TN__HTTP_POST,
      "/v1/groups/found",
      tn__api_group_found,
@@ -552,13 +557,16 @@ static const struct route *take_route(struct tn__api_call *call)
     return route;
 }
 
-/* The right in the table, with three exceptions. */
+/* The right in the table, with four exceptions. */
 static enum tn__right right_of(const struct tn__api_call *call, const struct route *route)
 {
     const json_t *name = json_object_get(call->body, "name");
     if (route->right == OPERATE && json_is_string(name) &&
         tn__node_lease_is_reserved(json_string_value(name), json_string_length(name))) {
         return CLUSTER; /* the owner of this lease leads a group */
+    }
+    if (route->right == TN_RIGHT_ACQUIRE && tn__api_keeps_lock(call)) {
+        return LOCK;
     }
     if (route->serve == tn__api_page && tn__api_wants_page(call)) {
         return PUBLIC; /* the HTML has the login form, and no data */
@@ -652,6 +660,8 @@ void tn__api_serve(struct tn__connection *connection, tn_time now)
         audit_change(&call, route);
     }
     enum tn__right right = right_of(&call, route);
+    connection->is_kind_check = right == TN_RIGHT_ACQUIRE && tn__api_is_kind_check(&call);
+    connection->has_valid_token &= is_authorized;
     enum tn__api_admission admission = tn__api_admit(&call, right, route->vital);
     if (admission == TN_API_NEEDS_USER && !is_authorized) {
         tn__api_check_user(&call, route->path, right);

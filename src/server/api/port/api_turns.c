@@ -9,6 +9,10 @@
  * connections all wait in the same one. The queues are served in rotation, one request each. So a
  * client with a thousand connections delays another by one request, not by a thousand.
  *
+ * A TLS handshake costs as much as dozens of requests, so handshakes have a second rotation. Each
+ * turn takes one step of a handshake, then the requests, and then further handshakes. Otherwise a
+ * burst of new connections would delay the requests until their clients connect anew, too.
+ *
  * A connection is not read while its request is being served, or while its answers do not leave:
  * the client then waits in its own sending. Nothing is cut off for asking ahead.
  *
@@ -37,7 +41,7 @@
 
 static struct tn__api_queue *queue_of(const struct tn__connection *connection)
 {
-    return &connection->api->queues[connection->client_key % TN_API_QUEUES];
+    return &connection->rotation->queues[connection->client_key % TN_API_QUEUES];
 }
 
 void tn__api_queue(struct tn__connection *connection)
@@ -45,13 +49,17 @@ void tn__api_queue(struct tn__connection *connection)
     if (connection->queued || connection->stream == NULL) {
         return;
     }
+    struct tn__api *api = connection->api;
+    connection->rotation =
+        tn__stream_is_open(connection->stream) ? &api->requests : &api->handshakes;
     struct tn__api_queue *queue = queue_of(connection);
     connection->queued = true;
     connection->queue_next = NULL;
     connection->queue_before = queue->last;
     *(queue->last != NULL ? &queue->last->queue_next : &queue->first) = connection;
     queue->last = connection;
-    connection->api->queued_count++;
+    connection->rotation->count++;
+    api->queued_count++;
 }
 
 void tn__api_unqueue(struct tn__connection *connection)
@@ -65,17 +73,18 @@ void tn__api_unqueue(struct tn__connection *connection)
     *(before != NULL ? &before->queue_next : &queue->first) = next;
     *(next != NULL ? &next->queue_before : &queue->last) = before;
     connection->queued = false;
+    connection->rotation->count--;
     connection->api->queued_count--;
 }
 
 /* The first connection of the next queue that has one. */
-static struct tn__connection *take_next(struct tn__api *api)
+static struct tn__connection *take_next(struct tn__api_rotation *rotation)
 {
-    tn_assert(api->queued_count > 0);
+    tn_assert(rotation->count > 0);
     struct tn__api_queue *queue;
     do {
-        queue = &api->queues[api->queue_at];
-        api->queue_at = (api->queue_at + 1) % TN_API_QUEUES;
+        queue = &rotation->queues[rotation->next];
+        rotation->next = (rotation->next + 1) % TN_API_QUEUES;
     } while (queue->first == NULL);
     struct tn__connection *connection = queue->first;
     tn__api_unqueue(connection);
@@ -363,8 +372,10 @@ static void go_on(struct tn__connection *connection)
 
 void tn__api_serve_queues(struct tn__api *api)
 {
-    while (api->queued_count > 0 && tn__turn_budget_is_left(&api->budget)) {
-        go_on(take_next(api));
+    for (bool is_first = true; api->queued_count > 0 && tn__turn_budget_is_left(&api->budget);
+         is_first = false) {
+        bool takes_handshake = api->handshakes.count > 0 && (is_first || api->requests.count == 0);
+        go_on(take_next(takes_handshake ? &api->handshakes : &api->requests));
     }
 }
 

@@ -13,8 +13,6 @@ static const char *explain_refusal(int error)
         return "no state machine has digest() at this member";
     case TN_ERROR_NOT_FOUND:
         return "no other member has its data";
-    case TN_ERROR_VERSION:
-        return "a member runs an older version. Upgrade all members";
     case TN_ERROR_DAMAGED:
         return "this member has halted. Ask another one, and see tenure status";
     default:

@@ -1,7 +1,8 @@
 /* The checks for the other kind of lock: see api_durable.h.
  *
  * GET /v1/durable is a linearizable read of the keys below NAME/, as a call of the etcd service. It
- * differs from a range of etcd's API in three ways. It opens no store that is not in use. It asks
+ * differs from a range of etcd's API in four ways. The right to take the plain lock allows it, too.
+ * It opens no store that is not in use. It asks
  * for no read lease, which would make each write wait for this member. And only keys of locks
  * count, so other data below NAME/ blocks no plain lock. */
 #define _GNU_SOURCE
@@ -55,9 +56,11 @@ static void read_step(struct tn__etcd_call *call)
     struct durable_call *durable = durable_of(call);
     struct tn__arena arena;
     struct tn__etcd_range_response part = {0};
+    bool may_acquire = tn__etcd_may_acquire(call->service, &call->client, call->policy,
+                                            (struct tn__span){durable->name, durable->name_bytes});
     tn__etcd_arena_init(call->service, &arena);
     tn__etcd_lock(call->service);
-    bool is_last = tn__etcd_may_read_place(call, &durable->keys) &&
+    bool is_last = (may_acquire || tn__etcd_may_read_place(call, &durable->keys)) &&
                    tn__etcd_search_place(call, &durable->keys, &arena, &part);
     bool is_in_use = has_lock_key(&part, durable->name_bytes);
     tn__etcd_unlock(call->service);
@@ -130,7 +133,8 @@ static void call_store(struct tn__connection *connection, struct tn__span name)
     tn__etcd_call_init(&durable->port, &form, connection);
     call->route = &route;
     call->token = tn__api_token(connection);
-    call->policy = tn__api_policy(connection, call->token, NULL);
+    const struct tn__api_client client = tn__api_client_of(connection, call->token);
+    call->policy = tn__api_policy_of(connection->api, &client, name);
     call->certified_user = connection->user;
     call->ask.avoids_read_lease = true;
     connection->state = TN_API_ETCD;

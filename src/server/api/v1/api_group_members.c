@@ -49,8 +49,10 @@ void tn__api_group_members(struct tn__api_call *call)
     struct tn_group_members members;
     uint64_t first = 0;
     uint64_t limit = LIMIT_DEFAULT;
+    uint64_t is_linearizable = 0;
     if (!tn__api_take_number(call, "after", 0, TN_GROUP_ID_MAX, &first) ||
-        !tn__api_take_number(call, "limit", 1, LIMIT_MAX, &limit)) {
+        !tn__api_take_number(call, "limit", 1, LIMIT_MAX, &limit) ||
+        !tn__api_take_number(call, "linearizable", 0, 1, &is_linearizable)) {
         return;
     }
     if (tn__node_greeting_of(node)->removed) {
@@ -68,7 +70,12 @@ void tn__api_group_members(struct tn__api_call *call)
     if (is_behind && call->doubt.kind == TN_OBSTACLE_NONE) {
         call->has_read_members = false; /* a further change was committed during a read */
     }
-    if ((lacks_group || is_behind) && !tn__api_read_members(call)) {
+    if ((is_linearizable != 0 || lacks_group || is_behind) && !tn__api_read_members(call)) {
+        return;
+    }
+    if (is_linearizable != 0 && call->doubt.kind != TN_OBSTACLE_NONE) {
+        tn__api_fail(call->connection, TN_API_ERROR_BUSY, NULL,
+                     "no quorum confirms that this member knows all groups: see tenure status");
         return;
     }
     if (is_behind) {
@@ -97,10 +104,7 @@ static void answer_group_change(struct tn__connection *connection)
         struct tn__text why;
         tn__text_init(&why, bytes, sizeof(bytes));
         tn__node_group_failure(node, change, &why);
-        /* Return `version` only at this feature level. The client may send it on to any member, and
-         * a member of an older release would refuse it. */
-        bool goes_on = change->error == TN_ERROR_TIMEOUT && change->order.is_taken &&
-                       tn_node_feature_level(node) >= TN_FEATURE_CANCELLING;
+        bool goes_on = change->error == TN_ERROR_TIMEOUT && change->order.is_taken;
         uint32_t version = tn__node_config_of(node)->roster.version;
         tn__api_fail(connection, tn__api_error_of_change(change->error),
                      json_pack("{s:o, s:s*, s:o*}", "obstacle",

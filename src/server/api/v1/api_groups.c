@@ -199,10 +199,8 @@ static void refuse_leader(struct tn__connection *connection, uint32_t group, tn_
                      tn__group_name(group).text);
     } else {
         tn__api_fail(connection, TN_API_ERROR_NOT_OWNER, tn__api_hint(api, leader, 0),
-                     "another member leads %s: %s", tn__group_name(group).text,
-                     tn__forward_is_on(api->locks.forward)
-                         ? "set \"forward\" to have the request passed on to it"
-                         : "ask that one, as " TN_API_NOT_FORWARDED);
+                     "another member leads %s: set \"forward\" to have the request passed on to it",
+                     tn__group_name(group).text);
     }
 }
 

@@ -3,7 +3,9 @@
 #include <string.h>
 
 #include "server/api/port/api.h"
+#include "common/locks/other_kind.h"
 #include "server/api/v1/api_lock_terms.h"
+#include "server/api/v3/etcd_auth_state.h"
 #include "server/locks/lock_service_words.h"
 
 #define MILLISECONDS_MAX (TN__CLIENT_TTL_NS_MAX / TN_MILLISECOND)
@@ -90,6 +92,48 @@ static bool take_time(struct tn__api_call *call, const char *field, uint64_t lea
     bool is_valid = tn__api_take_number(call, field, least_ms, MILLISECONDS_MAX, time);
     *time *= TN_MILLISECOND;
     return is_valid;
+}
+
+static struct tn__span text_of(const struct tn__api_call *call, const char *field)
+{
+    const json_t *value = json_object_get(call->body, field);
+    return tn__lock_text(json_is_string(value) ? json_string_value(value) : "",
+                         json_string_length(value));
+}
+
+/* A lock that is not adoptable follows a move by a repeated acquire. If the lock ends first, that
+ * request is checked again at its grant. */
+bool tn__api_keeps_lock(const struct tn__api_call *call)
+{
+    struct tn__api *api = call->api;
+    if (is_given(call, "adopt") || !tn__auth_state_expects(api)) {
+        return is_given(call, "adopt");
+    }
+    const struct tn__span name = text_of(call, "name");
+    const char *table_name = json_string_value(json_object_get(call->body, "table"));
+    int32_t table =
+        table_name != NULL ? tn__node_config_table(tn__node_config_of(api->node), table_name) : 0;
+    struct tn__short_name lease;
+    if (table < 0 || name.count == 0 || name.count > TN_LOCK_NAME_BYTES_MAX ||
+        !tn__long_names_lease((const char *)name.at, name.count, &lease)) {
+        return false;
+    }
+    const struct tn__client_acquire acquire = {
+        .client = call->connection->client_key,
+        .request = tn__lock_key(api->client_seed, text_of(call, "request_id")),
+        .table = (uint8_t)table,
+        .name_bytes = lease.length,
+        .certified = call->connection->certified,
+        .name = lease.bytes};
+    return tn__lease_clients_repeats_holder(api->locks.clients, &acquire);
+}
+
+bool tn__api_is_kind_check(const struct tn__api_call *call)
+{
+    return tn__span_compare(text_of(call, "label"), tn__span_of(TN_KIND_LABEL)) == 0 &&
+           json_integer_value(json_object_get(call->body, "ttl_ms")) ==
+               TN_KIND_TTL_NS / TN_MILLISECOND &&
+           !is_given(call, "table") && !is_given(call, "session");
 }
 
 void tn__api_acquire(struct tn__api_call *call)

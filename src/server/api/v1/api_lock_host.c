@@ -24,7 +24,6 @@ static struct tn__forward_cluster get_cluster(void *context)
     return (struct tn__forward_cluster){
         .roster = &tn__node_config_of(api->node)->roster,
         .connected = tn__replica_view(tn__node_replica_of(api->node)).connected,
-        .level = tn_node_feature_level(api->node),
         .relayed = tn__replica_relayed(tn__node_replica_of(api->node))};
 }
 
@@ -111,9 +110,10 @@ static struct tn__forward_identity identify(void *context, uint32_t slot)
     return identity_of(((const struct tn__api *)context)->connections[slot]);
 }
 
-static bool has_lost_access(void *context, uint32_t slot, struct tn__span name)
+static bool has_lost_access(void *context, uint32_t slot, struct tn__span name, bool is_new)
 {
-    return tn__api_has_lost_access(((const struct tn__api *)context)->connections[slot], name);
+    return tn__api_has_lost_access(((const struct tn__api *)context)->connections[slot],
+                                   is_new ? TN_RIGHT_ACQUIRE : TN_RIGHT_READ, name);
 }
 
 static void render(void *context, uint32_t slot, const struct tn__lock_answer *answer)
@@ -183,37 +183,49 @@ static void terminate(char *text, size_t size, struct tn__span bytes)
     snprintf(text, size, "%.*s", (int)bytes.count, (const char *)bytes.at);
 }
 
+/* The client of a request from another member. `asker` points into the texts. */
+struct remote_client {
+    struct tn__api_client asker;
+    char name[TN_FORWARD_CLIENT_BYTES_MAX + 1];
+    char user[TN_FORWARD_CLIENT_BYTES_MAX + 1];
+    char token[TN_FORWARD_TOKEN_BYTES_MAX + 1];
+};
+
+static void take_client(struct remote_client *client, const struct tn__forward_identity *identity)
+{
+    terminate(client->name, sizeof(client->name), identity->client);
+    terminate(client->user, sizeof(client->user), identity->user);
+    terminate(client->token, sizeof(client->token), identity->token);
+    client->asker = (struct tn__api_client){.name = identity->is_certified ? client->name : NULL,
+                                            .user = client->user,
+                                            .token = client->token,
+                                            .is_derived = identity->is_derived,
+                                            .certificate_id = identity->certificate_id};
+}
+
 /* The origin has waited for its store, if the request needs that. Here the user is checked against
- * the state that this member has. */
+ * the state that this member has. A member without a store relies on the origin's check. */
 static enum tn__client_verdict admit(void *context, const struct tn__forward_request *request,
                                      struct tn__span lease)
 {
     struct tn__api *api = context;
-    char client[TN_FORWARD_CLIENT_BYTES_MAX + 1];
-    char user[TN_FORWARD_CLIENT_BYTES_MAX + 1];
-    char token[TN_FORWARD_TOKEN_BYTES_MAX + 1];
-    terminate(client, sizeof(client), request->identity.client);
-    terminate(user, sizeof(user), request->identity.user);
-    terminate(token, sizeof(token), request->identity.token);
-    const struct tn__api_client asker = {.name = request->identity.is_certified ? client : NULL,
-                                         .user = user,
-                                         .token = token,
-                                         .is_derived = request->identity.is_derived,
-                                         .certificate_id = request->identity.certificate_id};
+    struct remote_client client;
+    take_client(&client, &request->identity);
     struct tn__span name = tn__long_names_whole(api, (const char *)lease.at, lease.count);
     /* As at the port, the permission file has the name of an acquire, and not of a renewal. */
-    const struct tn__access_policy policy = tn__api_policy_of(
-        api, &asker, request->operation == TN_FORWARD_FIND ? name : (struct tn__span){0});
+    struct tn__access_policy policy = tn__api_policy_of(
+        api, &client.asker, request->operation == TN_FORWARD_FIND ? name : (struct tn__span){0});
+    policy.expects_auth &= api->store != NULL;
     enum tn__right right = right_of(request);
     enum tn__access_verdict verdict =
         tn__access_decide(right, policy, api->store != NULL ? TN_USER_UNCHECKED : TN_USER_NO_STORE);
-    const struct tn__kv_credential certificate = tn__api_credential(api, &asker);
+    const struct tn__kv_credential certificate = tn__api_credential(api, &client.asker);
     if (verdict == TN_ACCESS_CHECK_USER || certificate.user.count > 0) {
-        bool guards = tn__access_roles_guard_locks(policy) &&
+        bool guards = tn__access_needs_lock_key(right, policy) &&
                       (right == TN_RIGHT_LOCK || request->operation == TN_FORWARD_RELEASE ||
                        request->operation == TN_FORWARD_RELEASE_ALL);
-        const struct tn__etcd_asker login = {.token = token,
-                                             .certified_user = user,
+        const struct tn__etcd_asker login = {.token = client.token,
+                                             .certified_user = client.user,
                                              .lock_name = guards ? name : (struct tn__span){0},
                                              .certificate = certificate};
         verdict = tn__etcd_check_access(&api->store->service, right, policy, &login);
@@ -286,9 +298,13 @@ static void on_keys_read(const struct tn__key_read *read, enum tn__etcd_error de
 static void read_keys(void *context, tn_node_id origin, const struct tn__forward_request *request)
 {
     struct tn__etcd_store *store = ((const struct tn__api *)context)->store;
+    struct remote_client client;
+    take_client(&client, &request->identity);
     const struct tn__key_read read = {.name = request->name,
                                       .token = request->identity.token,
                                       .certified_user = request->identity.user,
+                                      .policy =
+                                          tn__api_policy_of(context, &client.asker, request->name),
                                       .filter = tn__durable_is_lock_key,
                                       .done = on_keys_read,
                                       .context = context,

@@ -119,15 +119,11 @@ static bool store_name(struct tn__api *api, const char *name, size_t length,
     return true;
 }
 
-bool tn__long_names_resolve(struct tn__api *api, const char *name, size_t length,
-                            struct tn__short_name *lease)
+bool tn__long_names_lease(const char *name, size_t length, struct tn__short_name *lease)
 {
     if (length <= TN_NAME_BYTES_MAX) {
         lease->length = (uint8_t)length;
         memcpy(lease->bytes, name, length);
-        return true;
-    }
-    if (tn__lock_name_parse(name, length, lease)) {
         return true;
     }
     TN_OPENSSL_GUARD();
@@ -136,7 +132,16 @@ bool tn__long_names_resolve(struct tn__api *api, const char *name, size_t length
         return false;
     }
     *lease = tn__lock_name_shorten(name, digest);
-    return store_name(api, name, length, lease);
+    return true;
+}
+
+bool tn__long_names_resolve(struct tn__api *api, const char *name, size_t length,
+                            struct tn__short_name *lease)
+{
+    bool is_long = length > TN_NAME_BYTES_MAX;
+    return (is_long && tn__lock_name_parse(name, length, lease)) ||
+           (tn__long_names_lease(name, length, lease) &&
+            (!is_long || store_name(api, name, length, lease)));
 }
 
 void tn__long_names_free(struct tn__long_names *names)

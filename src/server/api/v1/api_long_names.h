@@ -39,6 +39,9 @@ struct tn__api;
 bool tn__long_names_resolve(struct tn__api *api, const char *name, size_t length,
                             struct tn__short_name *lease);
 
+/* The same for a whole name, which is not kept. */
+bool tn__long_names_lease(const char *name, size_t length, struct tn__short_name *lease);
+
 /* Return the long name of a lease name, valid until the next tn__long_names_resolve(). It is empty
  * if the node knows none. */
 struct tn__span tn__long_names_find(const struct tn__api *api, const char *lease, size_t length);

@@ -65,6 +65,7 @@ static json_t *members_of(const struct tn_node_status *status, const struct tn__
                             json_boolean(tn__roster_names_witness(roster, from->id)));
         json_object_set_new(member, "connected",
                             json_boolean(self || from->state == TN_MEMBER_CONNECTED));
+        json_object_set_new(member, "connected_ms", tn__api_json_milliseconds(from->connected_ns));
         tn_assert(from->state >= TN_MEMBER_SELF && from->state <= TN_MEMBER_REFUSED);
         json_object_set_new(member, "state", json_string(states[from->state]));
         if (from->client_url[0] != '\0') {
@@ -112,7 +113,6 @@ static json_t *tables_of(const struct tn_node_status *status, const struct tn_no
         json_object_set_new(table, "acceptor_ms", tn__api_json_milliseconds(options->acceptor_ns));
         json_object_set_new(table, "restart_wait_ms",
                             tn__api_json_milliseconds(options->restart_wait_ns));
-        json_object_set(table, "quarantine_ms", json_object_get(table, "restart_wait_ms"));
         json_object_set_new(table, "renew_ms", tn__api_json_milliseconds(options->renew_ns));
         uint32_t names = status->lease.table_names[i];
         json_object_set_new(table, "names_max", json_integer(options->names_max));
@@ -286,7 +286,6 @@ static void fill_status(struct tn__api *api, const struct tn_node_status *status
     json_object_set_new(body, "ceiling_failed", json_boolean(status->lease.ceiling_failed));
     json_object_set_new(body, "restart_wait_ms",
                         tn__api_json_milliseconds(restart_wait_of(status)));
-    json_object_set(body, "quarantine_ms", json_object_get(body, "restart_wait_ms"));
     json_object_set_new(body, "drift_ppm", json_integer(status->drift_ppm));
     json_object_set_new(body, "up_ms", tn__api_json_milliseconds(status->up_ns));
     json_object_set_new(body, "members", members_of(status, &config->roster));

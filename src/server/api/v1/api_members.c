@@ -52,7 +52,7 @@ static json_t *member_of(const struct tn_node *node, const struct tn_member *mem
     const struct tn__member_delays delays = tn__node_member_delays(node, member->id);
     set_microseconds(shown, "round_trip_us", delays.round_trip_ns);
     set_microseconds(shown, "write_us", delays.write_ns);
-    if (member->connected && tn_node_feature_level(node) >= TN_FEATURE_HEALTH) {
+    if (member->connected) {
         uint32_t troubles = tn__replica_troubles(tn__node_replica_of(node), (uint32_t)place);
         json_t *names = json_array();
         for (uint32_t left = troubles; left != 0; left &= ~tn__troubles_worst(left)->trouble) {

@@ -8,8 +8,6 @@
 #include "server/locks/lock_service_words.h"
 #include "node/runtime/node_conditions.h"
 
-_Static_assert(TN_FEATURE_KIND_CHECKS == 6, "a sentence names this level");
-
 /* A sentence that begins with a space or a comma follows the name of the lock or of a member. */
 static const char *const sentences[] = {
     [TN__CLIENT_TIMEOUT] = " could not be locked before wait_ms was over. Try again.",
@@ -45,7 +43,7 @@ static const char *const sentences[] = {
                                "another member: try again if it still has the same holder",
     [TN__CLIENT_CANNOT_ADOPT] =
         " can't adopt this lock, because it has the name for another client, or leaves the "
-        "cluster, or the feature level is below 6: ask another member",
+        "cluster: ask another member",
     [TN__CLIENT_ADOPTING] = " is still adopting this lock: try again",
     [TN__CLIENT_STOPPING] = "this node is stopping: ask another one",
     [TN__CLIENT_PROGRAM_USES] = " is used by the program that runs this node: ask another node",
@@ -53,7 +51,6 @@ static const char *const sentences[] = {
     [TN__CLIENT_NO_VOTE] = "this member does not vote, so it grants no locks: ask another one",
     [TN__CLIENT_NO_MAJORITY] = "this member can't adopt a lock now: ask another one",
     [TN__CLIENT_NO_ENTROPY] = "the operating system gives no randomness",
-    [TN__CLIENT_NOT_OFFERED] = "this request needs feature level 6: upgrade all members",
     [TN__CLIENT_OPENING] = "this member is opening its key-value store: try again",
     [TN__CLIENT_CONGESTED] = "too many requests wait for other members: try again",
 };
@@ -123,11 +120,7 @@ enum tn__api_error tn__api_refusal_say(const struct tn__api *api,
         tn__text_add(text, ". Set wait_ms to wait for it.");
     } else if (verdict == TN__CLIENT_NOT_OWNER && refusal->member != 0) {
         say_locked(api, refusal, text);
-        tn__text_add(text, tn__forward_is_on(api->locks.forward)
-                               ? ". Set \"forward\" to have the request passed on to it."
-                               : ". Ask that member: " TN_API_NOT_FORWARDED ".");
-    } else if (verdict == TN__CLIENT_UNREACHABLE && !tn__forward_is_on(api->locks.forward)) {
-        tn__text_add(text, "%s has this lock, so ask it: " TN_API_NOT_FORWARDED, member);
+        tn__text_add(text, ". Set \"forward\" to have the request passed on to it.");
     } else if (verdict == TN__CLIENT_LIMIT) {
         tn__text_add(text,
                      "clients with your address or certificate have %u names, as many as are still "

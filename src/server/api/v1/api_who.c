@@ -1,7 +1,7 @@
 /* Who has a lock, and who waits for it: /v1/who and /v1/leases.
  *
  * A member knows the owner of each name (L1), but only its own clients. With "ask" the answer waits
- * for the reports of the other members. Below TN_FEATURE_FORWARDING it has cached hints instead. */
+ * for the reports of the other members. */
 #define _GNU_SOURCE
 #include <string.h>
 
@@ -95,28 +95,6 @@ json_t *tn__api_json_view(struct tn__api *api, const struct tn_lease_view *view,
 
 /* ---- What other members know ----------------------------------------------------------------- */
 
-/* Add what the owner of the name has reported earlier, if that is another member (api_hints.h). */
-static void add_hint(struct tn__api *api, const struct tn_lease_view *view, tn_time now,
-                     json_t *shown)
-{
-    const struct tn__hint *hint =
-        !view->owned && view->node != 0 ? tn__hints_ask_holder(api, view, now) : NULL;
-    if (hint == NULL) {
-        return;
-    }
-    tn_time age = now > hint->at ? now - hint->at : 0;
-    const struct tn__lease_clients_view clients = {
-        .label = hint->texts[TN_HINT_LABEL],
-        .label_bytes = hint->lengths[TN_HINT_LABEL],
-        .address = hint->texts[TN_HINT_ADDRESS],
-        .address_bytes = hint->lengths[TN_HINT_ADDRESS],
-        .remaining = hint->remaining_ns > age ? hint->remaining_ns - age : 0,
-    };
-    json_object_set_new(shown, "holder", holder_of(&clients, hint->held_ns + age));
-    json_t *waiting = json_object_get(shown, "waiting");
-    json_integer_set(waiting, json_integer_value(waiting) + hint->waiting);
-}
-
 static void add_owner(const struct tn__api *api, json_t *shown, tn_node_id from,
                       const struct tn__forward_reply *reply)
 {
@@ -172,10 +150,11 @@ static void add_report(struct tn__connection *connection, uint32_t item, tn_node
     struct tn__api *api = connection->api;
     json_t *page = json_object_get(connection->reports, "leases");
     json_t *shown = page != NULL ? json_array_get(page, item) : connection->reports;
-    json_t *token =
-        json_object_get(shown, "holder") != NULL ? json_object_get(shown, "token") : NULL;
-    if (tn__lock_report_wins(reply, json_is_true(json_object_get(shown, "certain")),
-                             (uint64_t)json_integer_value(token))) {
+    json_t *held = json_object_get(shown, "holder") != NULL ? shown : NULL;
+    uint64_t token = (uint64_t)json_integer_value(json_object_get(held, "token"));
+    tn_time valid_ms = (tn_time)json_integer_value(json_object_get(held, "remaining_ms"));
+    if (tn__lock_report_wins(reply, json_is_true(json_object_get(shown, "certain")), token,
+                             valid_ms * TN_MILLISECOND)) {
         add_owner(api, shown, from, reply);
     }
     if (reply->waiting > 0) { /* a page must fit TN_API_OUTPUT_BYTES_MAX */
@@ -228,12 +207,9 @@ void tn__api_who(struct tn__api_call *call)
     view.name_bytes = name.lease.length;
     memcpy(view.name, name.lease.bytes, name.lease.length);
     json_t *shown = tn__api_json_view(call->api, &view, call->now);
-    if (asks != 0 && tn__forward_is_on(call->api->locks.forward)) {
+    if (asks != 0) {
         await_reports(call, shown, name.table, &name.lease, 1);
         return;
-    }
-    if (asks != 0) {
-        add_hint(call->api, &view, call->now, shown);
     }
     tn__api_answer(call->connection, 200, shown);
 }
@@ -263,16 +239,12 @@ void tn__api_leases(struct tn__api_call *call)
         slots - first > TN_API_LEASES_LOOKED_MAX ? first + TN_API_LEASES_LOOKED_MAX : slots;
     uint32_t at = first;
     size_t name_bytes = 0;
-    bool awaits = asks != 0 && tn__forward_is_on(call->api->locks.forward);
     struct tn__short_name names[TN_API_PAGE_MAX];
     struct tn_lease_view view;
     while (json_array_size(leases) < limit && name_bytes < TN_API_PAGE_NAME_BYTES_MAX &&
            tn__lease_next_before(lease, table, &at, end, call->now, &view)) {
         if (tn__long_names_match(call->api, view.name, view.name_bytes, prefix, prefix_bytes)) {
             json_t *shown = tn__api_json_view(call->api, &view, call->now);
-            if (asks != 0 && !awaits) {
-                add_hint(call->api, &view, call->now, shown);
-            }
             names[json_array_size(leases)].length = view.name_bytes;
             memcpy(names[json_array_size(leases)].bytes, view.name, view.name_bytes);
             name_bytes += json_string_length(json_object_get(shown, "name"));
@@ -287,7 +259,7 @@ void tn__api_leases(struct tn__api_call *call)
     if (at < slots) {
         json_object_set_new(body, "next", json_sprintf("%lu", (unsigned long)at));
     }
-    if (awaits) {
+    if (asks != 0) {
         await_reports(call, body, table, names, (uint32_t)json_array_size(leases));
     } else {
         tn__api_answer(call->connection, 200, body);

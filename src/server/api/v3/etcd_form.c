@@ -186,6 +186,7 @@ void tn__etcd_call_init(struct tn__etcd_port_call *port, const struct tn__etcd_f
     port->call.form = form;
     port->call.client.certificate = tn__api_credential(connection->api, &client);
     port->call.account.origin = tn__api_origin(connection);
+    port->call.account.is_of_page = connection->request.given[TN__HTTP_FIELD_REQUESTED_WITH];
     port->connection = connection;
     port->next = connection->calls;
     port->listed_at = &connection->calls;

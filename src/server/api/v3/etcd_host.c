@@ -10,12 +10,13 @@
 #include "server/api/port/api_audit.h"
 #include "node/runtime/group/node_group_halt.h"
 #include "common/os/clock.h"
+#include "common/node_os/completion.h"
 #include "common/node_os/file_posix.h"
 #include "common/node_os/memory.h"
 #include "paxos/disk/checkpoint.h"
 
 /* An empty marker file in the data directory. It makes the next opening of the store raise the
- * revision: see tn__etcd_store_recover(). */
+ * revision: see tn__etcd_store_mark(). */
 #define RECOVERED TN_NODE_FILE_RECOVERED
 
 /* ---- Callbacks of the state machine ---------------------------------------------------------- */
@@ -56,6 +57,7 @@ static void unlock(void *context)
 static void on_changed(void *context)
 {
     struct tn__etcd_store *store = context;
+    tn__auth_state_changed(store);
     if (atomic_load(&store->is_watched) && !atomic_exchange(&store->is_told, true)) {
         (void)tn__node_errand(store->node, &store->changed); /* fails if the node stopped */
     }
@@ -96,12 +98,7 @@ static void tell_open(struct tn__errand *errand)
 {
     struct tn__etcd_store *store =
         (void *)((uint8_t *)errand - offsetof(struct tn__etcd_store, opened));
-    const struct tn__node_config *config = tn__node_config_of(store->node);
-    for (uint32_t i = 0; i < config->members_count; i++) {
-        if (config->ids[i] != 0 && i != config->self) {
-            tn__hints_announce_store(store->api, config->ids[i]);
-        }
-    }
+    tn__hints_announce_store_to_all(store->api);
     tn__service_opened(&store->service, tn__clock_now());
 }
 
@@ -109,8 +106,10 @@ void tn__etcd_store_report_open(struct tn__etcd_store *store)
 {
     /* Leader changes counted so far were only replayed from the log, so count from zero. */
     atomic_store(&store->leaders_count, 0);
+    store->backups.cluster = tn__backup_cluster_tag(store->node);
     tn__node_opener_add(store->node, &store->finishing);
     tn__node_members_publish(store->node);
+    tn__auth_state_publish(store);
 }
 
 static void tell_leader(struct tn__errand *errand)
@@ -127,6 +126,33 @@ static void tell_awaited(struct tn__errand *errand)
         (void *)((uint8_t *)errand - offsetof(struct tn__etcd_store, awaited));
     store->is_awaited_told = false;
     tn__node_group_await(store->node, TN_STORE_GROUP, atomic_load(&store->is_watched));
+}
+
+/* ---- On the thread of scheduled backups ------------------------------------------------------ */
+
+struct latest_read {
+    struct tn__completion ended;
+    int error;
+};
+
+static void end_latest_read(void *data, const struct tn_read_result *result)
+{
+    struct latest_read *read = data;
+    read->error = result->error;
+    tn__completion_signal(&read->ended);
+}
+
+/* The read asks for no read lease, which would make writes wait for this member. */
+static int await_latest(struct tn_group *group)
+{
+    struct latest_read read;
+    tn__completion_init(&read.ended);
+    int error = tn__node_group_read(group, 0, true, end_latest_read, &read, NULL);
+    if (error != TN_OK) {
+        return error;
+    }
+    tn__completion_wait(&read.ended);
+    return read.error;
 }
 
 /* ---- On the thread that opens groups --------------------------------------------------------- */
@@ -189,6 +215,7 @@ static bool end_opening(void *context)
     store->backups.on_written = tn__api_audit_backup;
     store->backups.context = store->api;
     store->backups.group = store->group;
+    store->backups.await_latest = await_latest;
     tn__backup_schedule_start(&store->backups, store->node, store->kv, &store->host);
     return true;
 }
@@ -275,13 +302,14 @@ struct tn__etcd_store *tn__etcd_store_new(struct tn__api *api)
     tn__passwords_init(&store->passwords, node, tn__node_config_of(node)->store_password_cost);
     store->had_log = has_data(tn__node_file_of(node));
     store->is_wanted = store->had_log;
+    tn__auth_state_init(store);
     return store;
 }
 
-int tn__etcd_store_recover(tn__file directory)
+int tn__etcd_store_mark(tn__file directory, const char *name)
 {
-    int fd = openat((int)directory, RECOVERED,
-                    O_WRONLY | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0600);
+    int fd = openat((int)directory, name, O_WRONLY | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC,
+                    0600);
     int error = fd >= 0 && fsync((int)directory) == 0 ? TN_OK : tn__file_posix_error(errno);
     if (fd >= 0) {
         close(fd);

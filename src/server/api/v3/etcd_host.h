@@ -23,6 +23,7 @@
 #endif
 
 #include "server/backup/backup_schedule.h"
+#include "server/api/v3/etcd_auth_state.h"
 #include "server/api/v3/etcd_encoded.h"
 #include "server/api/v3/etcd_passwords.h"
 #include "server/api/v3/etcd_quota.h"
@@ -55,6 +56,7 @@ struct tn__etcd_store {
     _Atomic bool was_recovered;
     int directory; /* for that thread, which may still run when the loop has closed the node's */
     struct tn__backup_schedule backups; /* started by the opener thread */
+    struct tn__auth_state auth;
     struct tn__etcd_quota quota;
     struct tn__etcd_retention retention;
     struct tn__shrink shrink;
@@ -104,10 +106,10 @@ void tn__etcd_store_start(struct tn__etcd_store *store);
 /* Free the store, after the event loop has ended. NULL is allowed. */
 void tn__etcd_store_free(struct tn__etcd_store *store);
 
-/* Mark a data directory from which `tenure recover` makes a one-member cluster. Its store may lack
- * writes that clients have seen, so the next opening of the store raises the revision by
- * TN_KV_RAISE. The node must not be running. */
-int tn__etcd_store_recover(tn__file directory);
+/* Create an empty marker file in a data directory. TN_NODE_FILE_RECOVERED marks one from which
+ * `tenure recover` makes a one-member cluster. Its store may lack writes that clients have seen, so
+ * the next opening of the store raises the revision by TN_KV_RAISE. */
+int tn__etcd_store_mark(tn__file directory, const char *name);
 
 /* Start opening the store's replicated log in the background, unless that is already requested. Any
  * thread may call this. */

@@ -378,7 +378,7 @@ static int hand_over(void *context, tn_node_id successor)
     return tn__node_group_hand_over(node_of(context), TN_STORE_GROUP, successor);
 }
 
-/* A single node, or a cluster of a lower feature level, has nothing to compare. */
+/* A single node has nothing to compare. */
 static void compare(void *context)
 {
     uint64_t after;

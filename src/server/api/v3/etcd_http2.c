@@ -79,16 +79,6 @@ static void refuse_path(struct tn__grpc_call *own, bool has_service)
     tn__service_refuse(&own->port.call, TN_GRPC_UNIMPLEMENTED, text, tn__clock_now());
 }
 
-static bool is_utf8(const char *text)
-{
-    uint32_t character;
-    size_t length = 1;
-    for (size_t at = 0, end = strlen(text); at < end && length > 0; at += length) {
-        length = tn__plain_decode(text + at, end - at, &character);
-    }
-    return length > 0;
-}
-
 /* etcd ignores the certificate of a call that has a token, even an empty one. It also ignores that
  * of a gRPC gateway, which calls for other clients. */
 static bool certificate_counts(const struct tn__grpc_call *own)
@@ -120,7 +110,7 @@ static void take_head(struct tn__grpc_call *own)
                                                            own->path.count - 1, &has_service);
     if (call->route == NULL) {
         refuse_path(own, has_service);
-    } else if (call->api_version != NULL && !is_utf8(call->api_version)) {
+    } else if (call->api_version != NULL && !tn__is_utf8(call->api_version)) {
         tn__etcd_reject(call, TN_ETCD_ERROR_INVALID_API_VERSION);
     } else if (connection->spare) {
         tn__service_refuse(call, TN_GRPC_RESOURCE_EXHAUSTED, tn__api_spare_refusal(connection),

@@ -86,8 +86,6 @@ static void each_answer_has_its_verdict(void **state)
         {503, ASK_ANOTHER, "{'error':'busy'}"},
         {503, ASK_ANOTHER, "{'error':'of a later release'}"},
         {200, ASK_ANOTHER, "{'event':'failed','error':'no_quorum'}"},
-        /* former releases */
-        {409, NOT_DONE, "{'error':'conflict','message':'no quorum: too many of the members are'}"},
         /* etcd's API */
         {503, NOT_DONE, "{'code':14,'message':'etcdserver: no leader'}"},
         {503, NOT_DONE, "{'code':14,'message':'etcdserver: server stopped','cause':'stopped'}"},
@@ -203,15 +201,12 @@ static void the_servers_texts_have_their_reasons(void **state)
     }
 }
 
-static void an_outdated_removal_is_known_by_its_code_or_by_a_former_text(void **state)
+static void an_outdated_removal_is_known_by_its_code(void **state)
 {
     (void)state;
     json_t *present = load("{'error':'conflict','outdated':true,'message':'other words'}");
-    json_t *former = load("{'error':'conflict','message':'the members have changed meanwhile'}");
     assert_int_equal(tn__reason_of(present), TN_REFUSED_OUTDATED);
-    assert_int_equal(tn__reason_of(former), TN_REFUSED_OUTDATED);
     json_decref(present);
-    json_decref(former);
 }
 
 int main(void)
@@ -223,7 +218,7 @@ int main(void)
         cmocka_unit_test(no_error_of_a_member_is_foreign),
         cmocka_unit_test(a_foreign_answer_is_described_by_its_status),
         cmocka_unit_test(the_servers_texts_have_their_reasons),
-        cmocka_unit_test(an_outdated_removal_is_known_by_its_code_or_by_a_former_text),
+        cmocka_unit_test(an_outdated_removal_is_known_by_its_code),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

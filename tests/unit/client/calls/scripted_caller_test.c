@@ -458,8 +458,8 @@ static void a_full_store_is_explained_by_the_members_condition(void **state)
     (void)state;
     static const char *const rows[][2] = {
         {CONDITION("disk_full", ""), "full: R"},
-        {CONDITION("alarm_nospace", ",'remedy':''"), "full: R"},
-        {CONDITION("alarm_nospace", "},{'name':'disk_full'"), "full: the key-value store is full*"},
+        {CONDITION("alarm_nospace", ""), "full: R"},
+        {CONDITION("alarm_nospace", "},{'name':'disk_full'"), "full: R"},
         {"200 {}", "full: the key-value store is full*"},
     };
     open_caller("a");

@@ -8,7 +8,6 @@
 #include "client/calls/caller.h"
 #include "client/calls/login.h"
 #include "client/calls/unit_settings.h"
-#include "client/http/password_warning.h"
 #include "unit/client/scripted_answers.h"
 #include "unit/client/scripted_texts.h"
 
@@ -208,28 +207,44 @@ static void the_key_of_the_machine_is_used_only_for_its_own_cluster(void **state
     file_text = NULL;
 }
 
-static void tls_at_some_endpoints_warns_and_at_all_protects_the_password(void **state)
+static bool gets_login(const struct tn__caller *caller, const char *url)
+{
+    static struct tn__http http;
+    assert_int_equal(tn__http_open(&http, url, &caller->tls), TN_OK);
+    bool has_login = http.tls.login != NULL;
+    tn__http_close(&http);
+    return has_login;
+}
+
+static void a_client_with_tls_logs_in_without_it_only_as_its_user_has_written(void **state)
 {
     (void)state;
     static const struct {
         const char *first, *second, *ca_file;
-        bool warns, needs_tls;
+        bool is_first_secure, logs_in_at_advertised_url;
     } rows[] = {
-        {"a:1", "b:1", NULL, false, false},        {"https://a:1", "b:1", NULL, true, false},
-        {"a:1", "https://b:1", NULL, true, false}, {"http://a:1", "", "ca", true, false},
-        {"a:1", "b:1", "ca", true, true},
+        {"a:1", "b:1", NULL, false, true},
+        {"localhost:1", "", NULL, false, true},
+        {"a:1", "https://b:1", NULL, true, false},
+        {"a:1", "unixs://b", NULL, true, false},
+        {"a:1", "b:1", "ca", true, false},
+        {"localhost:1", "", "ca", true, false},
+        {"http://a:1", "", "ca", false, true},
+        {"http://a:1", "https://b:1", NULL, false, true},
+        {"localhost:1", "https://b:1", NULL, false, false},
+        {"[::1]:1", "https://b:1", NULL, false, false},
+        {"unix://a", "b:1", "ca", false, false},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         static struct tn__http_login login;
-        struct tn__password_warning warning;
-        struct tn__caller caller = {
-            .tls = {.ca_file = rows[i].ca_file, .password_warning = &warning}};
+        struct tn__caller caller = {.tls = {.ca_file = rows[i].ca_file}};
         const struct tn__endpoint_list list = list_of(rows[i].first, rows[i].second);
         char why[TN_HTTP_WHY_BYTES];
         assert_int_equal(tn__caller_open(&caller, &list, why), TN_OK);
         tn__caller_attach_login(&caller, &login);
-        assert_int_equal(caller.nodes[0].tls.password_warning != NULL, rows[i].warns);
-        assert_int_equal(login.needs_tls, rows[i].needs_tls);
+        assert_int_equal(caller.nodes[0].secure, rows[i].is_first_secure);
+        assert_true(gets_login(&caller, rows[i].first));
+        assert_int_equal(gets_login(&caller, "http://c:1"), rows[i].logs_in_at_advertised_url);
         tn__caller_warn(&caller, "there is no callback");
         tn__caller_close(&caller);
     }
@@ -288,7 +303,7 @@ int main(void)
         cmocka_unit_test(an_endpoint_is_of_this_cluster_by_its_host_and_the_client_port),
         cmocka_unit_test(the_files_of_etcdctl_never_turn_tls_on_or_replace_an_option),
         cmocka_unit_test(the_key_of_the_machine_is_used_only_for_its_own_cluster),
-        cmocka_unit_test(tls_at_some_endpoints_warns_and_at_all_protects_the_password),
+        cmocka_unit_test(a_client_with_tls_logs_in_without_it_only_as_its_user_has_written),
         cmocka_unit_test(a_bad_endpoint_is_named),
         cmocka_unit_test(a_password_is_one_line_of_text),
     };

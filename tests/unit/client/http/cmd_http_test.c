@@ -312,7 +312,7 @@ static void hosts_are_looked_up(void **state)
 static void a_login_that_needs_tls_is_not_used_without_it(void **state)
 {
     (void)state;
-    static struct tn__http_login login = {.needs_tls = true, .token = "secret"};
+    static struct tn__http_login login = {.without_tls = TN_PLAIN_LOGIN_NOWHERE, .token = "secret"};
     static struct tn__http connection;
     const struct tn__http_tls tls = {.login = &login};
     assert_int_equal(tn__http_open(&connection, "http://127.0.0.1:1", &tls), TN_OK);

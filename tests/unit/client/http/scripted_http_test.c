@@ -4,7 +4,6 @@
 
 #include "client/http/client_http.h"
 #include "client/http/client_wait.h"
-#include "client/http/password_warning.h"
 #include "unit/client/scripted_answers.h"
 #include "unit/client/scripted_network.h"
 
@@ -82,7 +81,9 @@ static void a_request_names_its_host(void **state)
 {
     (void)state;
     get("a GET /", "200 ", TN_OK);
-    assert_matches(network.head, "GET / HTTP/1.1\r\nHost: a:1\r\nUser-Agent: tenure\r\nContent-*");
+    assert_matches(
+        network.head,
+        "GET / HTTP/1.1\r\nHost: a:1\r\nUser-Agent: tenure\r\nSec-Tenure-Client: 1\r\nContent-*");
     snprintf(http.address.host, sizeof(http.address.host), "::1");
     get("a GET /", "200 ", TN_OK);
     assert_matches(network.head, "*\r\nHost: [::1]:1\r\n*");
@@ -431,41 +432,6 @@ static void a_fresh_token_replaces_only_that_of_the_login(void **state)
     free(longest);
 }
 
-static bool warns_of_password(const char *endpoint, const char *path)
-{
-    struct tn__password_warning warning = {.on_warning = keep_warning};
-    tn__http_close(&http);
-    assert_int_equal(
-        tn__http_open(&http, endpoint, &(struct tn__http_tls){.password_warning = &warning}),
-        TN_OK);
-    warnings[0] = '\0';
-    tn__password_warn(&http, path);
-    bool has_warned = warnings[0] != '\0';
-    assert_warnings(has_warned ? "a password is sent to a:1 without TLS*|" : "");
-    tn__password_warn(&http, path);
-    assert_warnings("");
-    http.tls.password_warning = NULL;
-    return has_warned;
-}
-
-static void a_password_that_leaves_the_machine_in_the_clear_is_reported_once(void **state)
-{
-    (void)state;
-    assert_false(warns_of_password("https://a:1", TN_HTTP_LOGIN_PATH));
-    assert_false(warns_of_password("127.0.0.1:1", TN_HTTP_LOGIN_PATH));
-    assert_false(warns_of_password("unix://socket", TN_HTTP_LOGIN_PATH));
-    assert_false(warns_of_password("a:1", "/v3/kv/range"));
-    assert_true(warns_of_password("a:1", "/v3/auth/user/add"));
-    assert_true(warns_of_password("a:1", "/v3/auth/user/changepw"));
-    static struct tn__password_warning warning;
-    http.tls.password_warning = &warning;
-    tn__password_warn(&http, TN_HTTP_LOGIN_PATH);
-    warning.on_warning = keep_warning;
-    SERVE("a POST /v3/auth/authenticate {}", "200 ");
-    assert_int_equal(call(TN_HTTP_LOGIN_PATH, "{}"), TN_OK);
-    assert_warnings("a password is sent*");
-}
-
 /* ---- Waits ----------------------------------------------------------------------------------- */
 
 static void note_wait(const struct tn__http *waiting)
@@ -530,7 +496,6 @@ int main(void)
         WITH_HTTP(a_refused_request_is_sent_once_more_after_a_login),
         WITH_HTTP(a_login_that_fails_is_the_answer),
         WITH_HTTP(a_fresh_token_replaces_only_that_of_the_login),
-        WITH_HTTP(a_password_that_leaves_the_machine_in_the_clear_is_reported_once),
         WITH_HTTP(the_observer_sees_each_wait_for_an_answer),
         WITH_HTTP(a_wait_ends_at_its_time_or_by_either_descriptor),
     };

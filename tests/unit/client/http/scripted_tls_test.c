@@ -218,7 +218,7 @@ static void a_server_without_tls_is_explained(void **state)
         network.stream = &network.peers[network.peers_count]; /* the next connection */
         PUSH(20, "400 ");
         expect_failure(has_key ? "https://a:1 does not use TLS. If that is a metrics port*"
-                               : "https://a:1 does not use TLS: leave out https:// and --ca");
+                               : "https://a:1 does not use TLS: leave out https:// and --ca, or*");
     }
 }
 

@@ -38,7 +38,7 @@ static void start_watch(const char *hosts, int64_t reported)
                                    .range = tn__json_range("k", 1, false),
                                    .silence_ns = 8 * TN_SECOND,
                                    .end = IN(60000)};
-    tn__key_watch_start(&watch, 6, reported);
+    tn__key_watch_start(&watch, 6, reported, 0);
 }
 
 static enum tn__key_watch_result read_watch(void)
@@ -117,14 +117,37 @@ static void a_store_that_has_gone_back_resets_the_watch(void **state)
 {
     (void)state;
     start_watch("a", 0);
-    tn__key_watch_start_after_list(&watch, 5, 1);
+    tn__key_watch_start(&watch, 6, 5, 0);
+    tn__key_watch_listed(&watch, 1);
     assert_int_equal(watch.in_touch_until, 14 * TN_SECOND + 1);
     SERVE("a " WATCH_FROM(6), CREATED(3));
     SERVE("a " COUNT_AT(0), COUNTED(3, 0));
     EXPECT(RESET);
     assert_matches(watch.why, "the store has gone back from revision 5 to 3*");
-    tn__key_watch_start(&watch, 0, 0);
+    tn__key_watch_start(&watch, 0, 0, 0);
     assert_int_equal(watch.in_touch_until, 0);
+    stop_watch();
+}
+
+#define OF_CLUSTER(id, revision) "'header':{'cluster_id':'" #id "','revision':'" #revision "'}"
+
+/* A load balancer may lead the stream and the read to different clusters. */
+static void another_cluster_with_a_higher_revision_resets_the_watch(void **state)
+{
+    (void)state;
+    start_watch("a", 0);
+    SERVE("a " WATCH_FROM(6),
+          "STREAM {'result':{" OF_CLUSTER(7, 6) ",'created':true}}\n" EVENTS(6, PUT(6, 1)));
+    EXPECT(CHANGES);
+    PUSH(0, "CLOSE");
+    SERVE("a " WATCH_FROM(7),
+          "STREAM {'result':{" OF_CLUSTER(8, 9) ",'created':true}}\n" EVENTS(9, PUT(9, 1)));
+    EXPECT(RESET);
+    assert_matches(watch.why, "the store is now that of another cluster*");
+    tn__key_watch_start(&watch, 6, 5, 7);
+    SERVE("a " WATCH_FROM(6), "STREAM {'result':{" OF_CLUSTER(7, 5) ",'created':true}}\n");
+    SERVE("a " COUNT_AT(0), "200 {" OF_CLUSTER(8, 5) "}");
+    EXPECT(RESET);
     stop_watch();
 }
 
@@ -397,6 +420,7 @@ int main(void)
         WITH_CALLER(created_and_deleted_keys_are_counted),
         WITH_CALLER(a_stream_that_lacks_a_change_is_replaced_unless_a_part_of_it_arrives),
         WITH_CALLER(a_store_that_has_gone_back_resets_the_watch),
+        WITH_CALLER(another_cluster_with_a_higher_revision_resets_the_watch),
         WITH_CALLER(a_failed_check_replaces_the_stream),
         WITH_CALLER(a_compaction_during_a_check_is_no_fault),
         WITH_CALLER(behind_a_load_balancer_the_new_stream_requests_progress),

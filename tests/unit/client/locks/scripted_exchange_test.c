@@ -255,7 +255,8 @@ static void the_status_shows_the_kind_of_server_and_its_drift(void **state)
     ASK(STATUS, "GET *", "404 page", OK);
     assert_false(EVENT.is_tenured);
     ASK(STATUS, "GET *", "400 page", OK);
-    ASK(STATUS, "GET *", OWN_ERROR(403, "forbidden"), OK);
+    ASK(STATUS, "GET *", "403 page", OK);
+    ASK(STATUS, "GET *", OWN_ERROR(403, "forbidden"), REFUSED);
     ASK(STATUS, "GET *", OWN_ERROR(404, "not_found"), OK);
     ASK(STATUS, "GET *", OWN_ERROR(401, "unauthorized"), REFUSED);
     ASK(STATUS, "GET *", OWN_ERROR(503, "busy"), UNAVAILABLE);
@@ -378,8 +379,7 @@ static void the_queue_is_read_only_while_the_own_key_exists(void **state)
                                                   TN_DURABLE_FOREIGN};
     for (size_t i = 0; i < 3; i++) {
         const struct tn__lock_key *key = &EVENT.queue.keys[i];
-        assert_true(key->token == (int64_t)i + 4 && key->has_lease == (i < 2) &&
-                    key->is_outer == (i == 1));
+        assert_true(key->token == (int64_t)i + 4 && key->is_outer == (i == 1));
         assert_int_equal(EVENT.queue.modes[i].kind, kinds[i]);
     }
     EVENT.queue.modes[3] = EVENT.queue.modes[0];
@@ -399,7 +399,9 @@ static void a_waiter_watches_its_blockers_from_the_next_revision(void **state)
     durable->turn.watched = 2;
     ASK(OPEN_WATCH, "POST /v3/watch " WATCHER("'key':'<n/>','range_end':'<n0>'"), DENIED, REFUSED);
     durable->is_tenured = true;
-    ASK(OPEN_WATCH, "POST /v3/watch " WATCHER("'key':'<n/shared-2>'") WATCHER("'key':'<n/data>'"),
+    ASK(OPEN_WATCH,
+        "POST /v3/watch " WATCHER("'key':'<n/shared-2>','once':true")
+            WATCHER("'key':'<n/data>','once':true"),
         "HANG", TIMEOUT);
     LINE(watch_line, "{'result':{'created':true}}", OK);
     LINE(watch_line, "{'result':{'events':[{'kv':{'key':'<n/1>'}}]}}", OK);
@@ -423,7 +425,11 @@ static void only_a_final_refusal_skips_the_check(void **state)
     ASK(CHECK_KEYS, "GET *", "200 {'in_use':false}", OK);
     assert_false(EVENT.is_in_use || EVENT.is_impossible);
     ASK(CHECK_KEYS, "GET *", OWN_ERROR(404, "not_found"), REFUSED);
+    assert_false(EVENT.is_denied);
     ASK(CHECK_KEYS, "GET *", "403 page", REFUSED);
+    assert_true(EVENT.is_denied);
+    ASK(CHECK_KEYS, "GET *", "400 {'code':3,'message':'authentication failed'}", REFUSED);
+    assert_true(EVENT.is_denied);
     ASK(CHECK_KEYS, "GET *", "408 page", UNREACHABLE);
     ASK(CHECK_KEYS, "GET *", "429 page", UNREACHABLE);
     ASK(CHECK_KEYS, "GET *", "502 page", CLOSED);
@@ -456,7 +462,8 @@ static void a_durable_client_queries_or_tries_the_plain_lock(void **state)
     (void)state;
     keeper.options.table = "t";
     ASK(CHECK_QUERY, "GET /v1/plain?name=n", "200 {'restarting':true}", UNAVAILABLE);
-    assert_true(EVENT.is_impossible && EVENT.text != NULL);
+    assert_true(EVENT.is_impossible);
+    ASK(CHECK_QUERY, "GET *", OWN_ERROR(404, "not_found"), REFUSED);
     action.wait_ns = 500 * MS;
     ASK(CHECK_ACQUIRE,
         "POST /v1/acquire {'name':'n','label':'" TN_KIND_LABEL "'," REQUEST_ID
@@ -466,10 +473,6 @@ static void a_durable_client_queries_or_tries_the_plain_lock(void **state)
     ASK(CHECK_ACQUIRE, "POST *", OWN_ERROR(409, "held"), HELD);
     snprintf(action.id, sizeof(action.id), "h");
     ASK(CHECK_RELEASE, "POST /v1/release {'holding':'h'}", "200 {}", OK);
-    ASK(CHECK_STATUS, "GET /v1/status", "200 {'restart_wait_ms':0}", OK);
-    assert_false(EVENT.is_impossible);
-    ASK(CHECK_STATUS, "GET /v1/status", "200 {'restart_wait_ms':1}", OK);
-    assert_true(EVENT.is_impossible);
     keeper.name = "\xFF";
     RUN(CHECK_ACQUIRE, REFUSED);
 }
@@ -486,8 +489,7 @@ static void the_plain_lock_of_another_check_is_no_holder(void **state)
     ASK(CHECK_HOLDER, "GET *", "200 {'token':5,'waiting':1}", OK);
     assert_int_equal(EVENT.token, 0);
     ASK(CHECK_HOLDER, "GET *", "400 page", REFUSED);
-    SERVE("a GET /v1/who?ask=1&name=n", OWN_ERROR(400, "bad_request"));
-    ASK(CHECK_HOLDER, "GET /v1/who?name=n", "200 {'token':5}", OK);
+    ASK(CHECK_HOLDER, "GET *", "200 {'token':5}", OK);
     assert_int_equal(EVENT.token, 5);
 }
 
@@ -497,13 +499,11 @@ static char *prompt_for_password(void *context)
     return expand("{'name':'ann','password':'secret'}");
 }
 
-static void a_check_logs_in_only_without_a_prompt(void **state)
+static void a_check_logs_in(void **state)
 {
     (void)state;
     login = (struct tn__http_login){.make_request = prompt_for_password};
     tn__caller_attach_login(&caller, &login);
-    ASK(CHECK_KEYS, "GET *", OWN_ERROR(401, "unauthorized"), REFUSED);
-    caller.has_password = true;
     SERVE("a GET *", OWN_ERROR(401, "unauthorized"));
     SERVE("a " LOGIN, "200 {'token':'T'}");
     ASK(CHECK_KEYS, "GET * token=T", "200 {}", OK);
@@ -547,7 +547,7 @@ int main(void)
         WITH_KEEPER(another_member_counts_only_if_it_has_read_the_keys),
         WITH_KEEPER(a_durable_client_queries_or_tries_the_plain_lock),
         WITH_KEEPER(the_plain_lock_of_another_check_is_no_holder),
-        WITH_KEEPER(a_check_logs_in_only_without_a_prompt),
+        WITH_KEEPER(a_check_logs_in),
 #if !TN_SLOW_BUILD
         WITH_KEEPER(a_lack_of_memory_neither_skips_the_check_nor_blames_the_options),
 #endif

@@ -374,8 +374,9 @@ static void the_program_learns_of_each_phase_and_of_a_long_wait(void **state)
     for (int ms = 1000; ms < 2000; ms += 900) {
         int actions_count = 0;
         KEEPER("a", PLAIN);
-        keeper.hooks = (struct tn__keeper_hooks){is_cancelled,   count_action,   note_phase,
-                                                 note_phase_end, note_long_wait, &actions_count};
+        keeper.hooks =
+            (struct tn__keeper_hooks){is_cancelled,   count_action, note_phase,    note_phase_end,
+                                      note_long_wait, NULL,         &actions_count};
         keeper.advise_at = IN(1500);
         (void)elapsed_ms();
         SERVE("a POST /v1/acquire *", QUEUED);
@@ -419,7 +420,8 @@ static void a_key_that_blocks_a_lock_is_named(void **state)
               has_lease ? "'n' is blocked by the key 'n/k' until that key*"
                         : "'n' is blocked by the key 'n/k', which is no lock*");
         assert_true(keeper.taken && tn__keeper_is_blocked_by_data(&keeper) == !has_lease);
-        assert_warnings(has_lease ? "" : "the key 'n/k' is no lock, but blocks 'n' as*|");
+        assert_warnings(has_lease ? "the key 'n/k' is no lock of this name, but blocks 'n' as*|"
+                                  : "the key 'n/k' is no lock, but blocks 'n' as*|");
     }
     KEEPER("a", DURABLE, .mode = {TN_DURABLE_LIMITED, 3});
     serve_key(QUEUE_OF("{'key':'<n/shared-1>','lease':'1'}"));
@@ -466,6 +468,9 @@ static void each_reason_has_its_sentence(void **state)
     keeper.client.action.warnings = TN_LOCK_WARN_UNCHECKED;
     tn__keeper_report(&keeper);
     assert_warnings("'n' is locked, but may also have a holder with --durable*stalled)|");
+    keeper.client.action.warnings = TN_LOCK_WARN_RESTART_WAIT;
+    tn__keeper_report(&keeper);
+    assert_warnings("'n' waits for the end of the members*|");
 }
 
 static void a_ttl_above_the_lease_time_gets_one_warning(void **state)

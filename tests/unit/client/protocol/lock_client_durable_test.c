@@ -321,6 +321,21 @@ static void a_holder_stops_when_its_lease_or_key_is_gone(void **state)
     }
 }
 
+static void a_holder_that_may_not_read_its_key_gains_no_time(void **state)
+{
+    (void)state;
+    hold_durable(1);
+    tn_time deadline = client.deadline;
+    STEP("HOLD", TIMEOUT);
+    STEP("KEEP_ALIVE@0 lease=1 late", OK, .ttl_ns = LEASE);
+    STEP("READ_KEY@0", REFUSED);
+    assert_int_equal(client.deadline, deadline);
+    STEP("HOLD drops=0", TIMEOUT);
+    STEP("KEEP_ALIVE@0 lease=1 late", OK, .ttl_ns = LEASE);
+    STEP("READ_KEY@0", OK, .version = 1);
+    assert_true(client.deadline > deadline);
+}
+
 static void a_holder_renews_at_the_next_endpoint_after_a_fault_but_not_after_a_refusal(void **state)
 {
     (void)state;
@@ -456,6 +471,7 @@ int main(void)
         cmocka_unit_test(a_wait_for_an_outer_lock_is_a_deadlock),
         cmocka_unit_test(the_ttl_of_a_detached_lock_counts_from_its_grant),
         cmocka_unit_test(a_holder_stops_when_its_lease_or_key_is_gone),
+        cmocka_unit_test(a_holder_that_may_not_read_its_key_gains_no_time),
         cmocka_unit_test(
             a_holder_renews_at_the_next_endpoint_after_a_fault_but_not_after_a_refusal),
         cmocka_unit_test(at_most_two_renewals_stay_outstanding),

@@ -310,6 +310,20 @@ static void the_same_token_continues_a_lock_even_after_its_deadline(void **state
     REASON(EXPIRED, false);
 }
 
+static void without_tokens_no_grant_continues_a_lock_after_its_deadline(void **state)
+{
+    (void)state;
+    hold_plain(1);
+    client.token = 0; /* the members have no data directories */
+    LINE("HOLD", CLOSED);
+    STEP("HOLD closes", TIMEOUT);
+    now = client.deadline;
+    STEP("OPEN_SESSION@0 now request=1 stream drops=0", OK);
+    LINE("SLEEP now listens", GRANT("a", 0));
+    assert_int_equal(client.state, TN_GRANT_ENDING);
+    REASON(EXPIRED, false);
+}
+
 /* ---- Adoptions ------------------------------------------------------------------------------- */
 
 static void a_member_with_a_shorter_lease_time_is_not_left_for_that(void **state)
@@ -557,6 +571,7 @@ int main(void)
         cmocka_unit_test(after_a_failed_renewal_the_client_follows_and_renews_in_turns),
         cmocka_unit_test(a_broken_session_is_replaced_but_not_one_that_has_ended),
         cmocka_unit_test(the_same_token_continues_a_lock_even_after_its_deadline),
+        cmocka_unit_test(without_tokens_no_grant_continues_a_lock_after_its_deadline),
         cmocka_unit_test(a_member_with_a_shorter_lease_time_is_not_left_for_that),
         cmocka_unit_test(a_refused_adoption_is_followed_by_a_renewal),
         cmocka_unit_test(a_late_renewal_is_looked_for_until_its_connection_ends),

@@ -318,7 +318,7 @@ static void a_durable_client_moves_to_the_end_of_the_queue_for_a_plain_holder(vo
     STEP("PUT_KEY@0", OK, .token = 20);
     STEP("REVOKE@0 lease=1", NOT_FOUND);
     STEP("READ_QUEUE@0 keys=1 rev=19", OK, .queue = queue_of(""));
-    STEP("CHECK_QUERY@0", UNAVAILABLE, .is_impossible = true); /* no excuse: a holder was seen */
+    STEP("CHECK_QUERY@0", UNAVAILABLE);
     pass_pause();
     STEP("CHECK_QUERY@0", REFUSED);
     STEP("CHECK_ACQUIRE@0 drops=0", UNAVAILABLE);
@@ -378,22 +378,58 @@ static void the_limit_of_a_durable_wait_reports_what_the_check_has_seen(void **s
     }
 }
 
-static void a_restart_wait_lets_a_durable_lock_stand_unchecked(void **state)
+/* Answer each query with the restart wait, for three timeouts or until the client gives up. */
+static void pass_restart_wait(void)
+{
+    tn_time end = now + 3 * client.options.timeout_ns;
+    STEP("CHECK_QUERY@0", UNAVAILABLE, .is_impossible = true);
+    EXPECT("SLEEP warns=restart-wait");
+    for (TAKE(TIMEOUT); client.phase == TN_LOCK_PHASE_CHECKING; TAKE(TIMEOUT)) {
+        pass_refresh();
+        if (now >= end) {
+            return;
+        }
+        STEP("CHECK_QUERY@0", UNAVAILABLE, .is_impossible = true);
+        EXPECT("SLEEP");
+    }
+}
+
+static void a_durable_lock_waits_for_the_end_of_the_restart_wait(void **state)
 {
     (void)state;
-    check_durable(1, FOREVER);
-    STEP("CHECK_QUERY@0", UNAVAILABLE, .is_impossible = true);
-    EXPECT("HOLD drops=0 warns=unchecked");
+    for (int is_try = 0; is_try < 2; is_try++) {
+        check_durable(1, is_try ? TN_LOCK_ONCE : FOREVER);
+        pass_restart_wait();
+        STEP("CHECK_QUERY@0", OK);
+        assert_int_equal(client.check.step, TN_KIND_HOLD);
+    }
+}
 
-    check_durable(2, FOREVER); /* members without queries */
+static void a_time_limit_ends_the_wait_for_the_restart(void **state)
+{
+    (void)state;
+    for (int way = 0; way < 3; way++) {
+        check_durable(1, way == 0 ? TN_SECOND : TN_LOCK_ONCE);
+        client.options.limits_tries = way == 1;
+        client.options.is_detached = way == 2;
+        pass_restart_wait();
+        ANSWER(REVOKE, 0, OK);
+        EXPECT("IDLE");
+        REASON(RESTART_WAIT, true);
+    }
+}
+
+static void a_query_without_a_result_does_not_mean_free(void **state)
+{
+    (void)state;
+    check_durable(2, FOREVER); /* a member that offers no query does not show the name as free */
     STEP("CHECK_QUERY@0", REFUSED);
     STEP("CHECK_ACQUIRE@0 drops=0", TIMEOUT);
     pass_pause();
     STEP("CHECK_QUERY@1", REFUSED);
     STEP("CHECK_ACQUIRE@1 drops=1", TIMEOUT);
     pass_pause();
-    STEP("CHECK_STATUS@0", OK, .is_impossible = true);
-    EXPECT("KEEP_ALIVE@0 lease=1 warns=unchecked");
+    EXPECT("CHECK_QUERY@0");
 
     check_durable(1, FOREVER); /* the name was seen in use */
     STEP("CHECK_QUERY@0", OK, .is_in_use = true);
@@ -573,34 +609,6 @@ static void a_client_that_cannot_join_pauses_between_its_tries(void **state)
     pass_random_pause();
 }
 
-static void probe_without_owner(void)
-{
-    start(1);
-    ANSWER(OPEN_SESSION, 0, OK);
-    TAKE(QUEUED, .is_of_stream = true, .id = "a");
-    TAKE(TIMEOUT);
-    ANSWER(RENEW, 0, NOT_FOUND);
-}
-
-static void a_waiter_that_finds_no_owner_reads_the_keys_once(void **state)
-{
-    (void)state;
-    probe_without_owner();
-    STEP("CHECK_KEYS@0 listens", OK);
-    STEP("SLEEP listens", TIMEOUT);
-    STEP("RENEW@0 id=a listens", NOT_FOUND);
-    EXPECT("SLEEP listens");
-
-    probe_without_owner();
-    STEP("CHECK_KEYS@0 listens", OK, .is_in_use = true);
-    STEP("RELEASE@0 id=a", OK);
-    EXPECT("STATUS@0 closes warns=two-kinds");
-
-    probe_without_owner();
-    grant(7);
-    assert_int_equal(client.phase, TN_LOCK_PHASE_CHECKING);
-}
-
 static void a_client_in_the_queue_keeps_its_key_after_a_fault(void **state)
 {
     (void)state;
@@ -608,21 +616,6 @@ static void a_client_in_the_queue_keeps_its_key_after_a_fault(void **state)
     ANSWER(READ_QUEUE, 0, UNAVAILABLE);
     pass_random_pause();
     EXPECT("KEEP_ALIVE@0 lease=1");
-}
-
-static void a_waiter_reads_no_keys_for_the_wait_of_a_former_session(void **state)
-{
-    (void)state;
-    start(2);
-    pass_probes(0);
-    ANSWER(OPEN_SESSION, 0, OK);
-    TAKE(QUEUED, .is_of_stream = true, .id = "a");
-    TAKE(UNAVAILABLE, .is_of_stream = true);
-    pass_probes(1);
-    ANSWER(OPEN_SESSION, 1, OK);
-    TAKE(TIMEOUT);
-    ANSWER(HAS_MAJORITY, 1, OK);
-    EXPECT("SLEEP listens");
 }
 
 int main(void)
@@ -645,7 +638,9 @@ int main(void)
         cmocka_unit_test(a_client_that_gives_up_revokes_its_former_key_too),
         cmocka_unit_test(another_check_is_waited_for_in_the_queue_of_the_plain_lock),
         cmocka_unit_test(the_limit_of_a_durable_wait_reports_what_the_check_has_seen),
-        cmocka_unit_test(a_restart_wait_lets_a_durable_lock_stand_unchecked),
+        cmocka_unit_test(a_durable_lock_waits_for_the_end_of_the_restart_wait),
+        cmocka_unit_test(a_time_limit_ends_the_wait_for_the_restart),
+        cmocka_unit_test(a_query_without_a_result_does_not_mean_free),
         cmocka_unit_test(a_durable_client_keeps_its_place_while_its_check_gets_no_answer),
         cmocka_unit_test(a_durable_lock_under_a_plain_one_takes_over_its_key),
         cmocka_unit_test(a_plain_client_takes_its_turn_in_the_queue),
@@ -654,9 +649,7 @@ int main(void)
         cmocka_unit_test(the_key_is_not_renewed_while_renewals_of_the_lock_fail),
         cmocka_unit_test(a_client_at_the_head_stays_unless_the_plain_lock_has_a_holder),
         cmocka_unit_test(a_client_that_cannot_join_pauses_between_its_tries),
-        cmocka_unit_test(a_waiter_that_finds_no_owner_reads_the_keys_once),
         cmocka_unit_test(a_client_in_the_queue_keeps_its_key_after_a_fault),
-        cmocka_unit_test(a_waiter_reads_no_keys_for_the_wait_of_a_former_session),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -118,10 +118,11 @@ static inline const char *describe_action(const char *expected)
         "HAS_MAJORITY", "VOTES", "SERVES", "CAN_GRANT", "OPEN_SESSION", "ACQUIRE", "RENEW",
         "RELEASE", "WHO", "STATUS", "GRANT_LEASE", "KEEP_ALIVE", "REVOKE", "PUT_KEY", "READ_KEY",
         "READ_QUEUE", "OPEN_WATCH", "READ_BLOCKER", "CHECK_KEYS", "CHECK_QUEUE", "CHECK_STALL",
-        "CHECK_QUERY", "CHECK_ACQUIRE", "CHECK_RELEASE", "CHECK_HOLDER", "CHECK_STATUS"};
+        "CHECK_QUERY", "CHECK_ACQUIRE", "CHECK_RELEASE", "CHECK_HOLDER"};
     /* clang-format on */
     static const char *const kinds[] = {"IDLE", "", "SLEEP", "HOLD"};
-    static const char *const warnings[] = {"retry", "foreign-key", "two-kinds", "unchecked"};
+    static const char *const warnings[] = {"retry", "foreign-key", "two-kinds", "unchecked",
+                                           "restart-wait"};
     static char buffer[256];
     const struct tn__lock_action *action = &client.action;
     struct tn__text text;
@@ -281,8 +282,7 @@ static inline struct tn__lock_queue queue_of(const char *letters)
     size_t count = 0;
     for (; letters[count] != '\0'; count++) {
         int letter = letters[count] | ' ';
-        keys[count] =
-            (struct tn__lock_key){(int64_t)count + 1, letter != 'f', letter != letters[count]};
+        keys[count] = (struct tn__lock_key){(int64_t)count + 1, letter != letters[count]};
         modes[count].limit = letter == 'l' ? 2 : 0;
         modes[count].kind = letter == 'w'   ? TN_DURABLE_WRITER
                             : letter == 'r' ? TN_DURABLE_READER

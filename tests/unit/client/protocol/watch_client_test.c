@@ -225,7 +225,7 @@ static void read_for_other_watch(void)
     uint32_t endpoint = (uint32_t)below(MEMBERS);
     uint32_t member = world.has_balancer ? (uint32_t)below(MEMBERS) : endpoint;
     if (world.members[member].condition == WELL) {
-        world.shared[endpoint] = (struct tn__watch_read){world.now, world.store.revision};
+        world.shared[endpoint] = (struct tn__watch_read){world.now, world.store.revision, 0};
         world.shared_epochs[endpoint] = world.store.epoch;
     }
 }
@@ -624,7 +624,7 @@ static void idle_watches_share_their_reads(void **state)
             tn_time own = now + i; /* the reads of one tick overlap */
             if (tn__watch_client_step(&watches[i], &silence, own).kind == TN_WATCH_DO_READ) {
                 (void)tn__watch_client_step(&watches[i], &EVENT(OK, .revision = 9), own);
-                shared = (struct tn__watch_read){own, 9};
+                shared = (struct tn__watch_read){own, 9, 0};
                 reads++;
             }
         }

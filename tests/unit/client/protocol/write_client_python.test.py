@@ -15,8 +15,11 @@ def play(lines):
     client, sessions, step = _WriteClient(), itertools.count(1), None
     for line in lines:
         now_ms, event, *wanted = line.split()
+        event, _, last = event.partition("@")
+        event, _, random = event.partition("+")
         if event == "write":
-            client.begin()
+            client.number = int(last or client.number)
+            client.begin(int(random or 0))
         if event in ("write", "turn"):
             step = client.turn(int(now_ms))
         elif event == "give_up":

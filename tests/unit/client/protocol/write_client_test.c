@@ -15,7 +15,7 @@ static const char *const outcomes[] = {
     [TN_WRITE_GOT_PASSING_REFUSAL] = "passing", [TN_WRITE_GOT_FINAL_REFUSAL] = "final",
     [TN_WRITE_GOT_NO_PATH] = "no_path",         [TN_WRITE_GOT_SESSION_ENDED] = "ended",
     [TN_WRITE_GOT_SILENCE] = "silence",         [TN_WRITE_GOT_CANCELLED] = "cancelled",
-    [TN_WRITE_GOT_LOGIN_NEEDED] = "login",
+    [TN_WRITE_GOT_LOGIN_NEEDED] = "login",      [TN_WRITE_GOT_NO_LEASE] = "no_lease",
 };
 
 static const char *const steps[] = {
@@ -34,8 +34,13 @@ struct trial {
 static enum tn__write_step apply(struct trial *trial, const char *event, tn_time now)
 {
     struct tn__write_client *client = &trial->client;
-    if (strcmp(event, "write") == 0) {
-        tn__write_client_begin(client);
+    if (strncmp(event, "write", strlen("write")) == 0) {
+        const char *random = strchr(event, '+');
+        const char *last = strchr(event, '@');
+        client->session.number =
+            last != NULL ? strtoull(last + 1, NULL, 10) : client->session.number;
+        tn__write_client_begin(client,
+                               random != NULL ? (uint32_t)strtoul(random + 1, NULL, 10) : 0);
         return tn__write_client_turn(client, now);
     }
     if (strcmp(event, "turn") == 0) {
@@ -58,17 +63,18 @@ static enum tn__write_step apply(struct trial *trial, const char *event, tn_time
 
 static void check_line(struct trial *trial, const char *line, int line_number)
 {
-    char event[16];
+    char event[48];
     char expected[32];
     char got[64];
     char *rest;
     tn_time now = strtoull(line, &rest, 10) * TN_MILLISECOND;
-    assert_int_equal(sscanf(rest, "%15s %31[^\n]", event, expected), 2);
+    assert_int_equal(sscanf(rest, "%47s %31[^\n]", event, expected), 2);
     enum tn__write_step step = apply(trial, event, now);
     const struct tn__write_session *session = &trial->client.session;
     if (step == TN_WRITE_DO_FIRST_COPY || step == TN_WRITE_DO_LATER_COPY) {
-        (void)snprintf(got, sizeof(got), "%s %d %d", steps[step],
-                       session->bytes[TN_WRITE_SESSION_BYTES - 1], (int)session->number);
+        (void)snprintf(got, sizeof(got), "%s %d %llu", steps[step],
+                       session->bytes[TN_WRITE_SESSION_BYTES - 1],
+                       (unsigned long long)session->number);
     } else {
         (void)snprintf(got, sizeof(got), "%s", steps[step]);
     }

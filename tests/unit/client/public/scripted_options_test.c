@@ -58,8 +58,7 @@ static const char *repeat(const char *start, const char *part, size_t count)
 static void a_bad_option_is_named_without_its_value(void **state)
 {
     (void)state;
-    REFUSES("'use' is not an option. There are: endpoints, timeout, *, password-file",
-            "use:secret");
+    REFUSES("'use' is not an option. There are: endpoints, timeout, *, isolated", "use:secret");
     REFUSES("'users' is not an option*", "--users=ann:secret");
     REFUSES("user: write this option as NAME=VALUE", "user ann:secret");
     REFUSES("user: write this option as NAME=VALUE", "user");
@@ -72,8 +71,8 @@ static void a_bad_option_is_named_without_its_value(void **state)
     REFUSES("endpoints: *", "endpoints=a:0");
     REFUSES("endpoints: there are more than 16*", repeat("endpoints=", "a:1,", 17));
     REFUSES("endpoints: *one is too long", repeat("endpoints=", "a", 512));
-    REFUSES("the options cert and key belong together", "cert=c");
-    REFUSES("the options cert and key belong together", "key=k");
+    REFUSES("the option key needs the option cert", "key=k");
+    REFUSES("isolated: *", "isolated=perhaps");
     REFUSES("user: write NAME:PASSWORD*", "user=:secret");
     REFUSES("user: write NAME:PASSWORD*", "user=ann");
     REFUSES("user: the name and the password must be UTF-8", "user=\xFF:secret");

@@ -218,6 +218,32 @@ static void a_conflict_names_the_key_whose_condition_has_failed(void **state)
     FAILS(tn_client_delete(client, "k", 3, 0, WHY), CONFLICT, "*");
 }
 
+static void a_revision_is_a_condition_by_itself(void **state)
+{
+    (void)state;
+    static const struct {
+        struct tn_write write;
+        const char *request;
+    } rows[] = {
+        {{"k", .revision = TN_IF_MISSING}, "a POST /v3/kv/txn {'compare':[{*'mod_revision':0}],*"},
+        {{"k", .is_conditional = true}, "a POST /v3/kv/txn {'compare':[{*'mod_revision':0}],*"},
+        {{"k", .revision = 3}, "a POST /v3/kv/txn {'compare':[{*'mod_revision':3}],*"},
+        {{"k", .revision = 0}, "a POST /v3/kv/txn {'compare':[],*"},
+        {{"k", .revision = TN_IF_ANY}, "a POST /v3/kv/txn {'compare':[],*"},
+    };
+    offer_no_sessions();
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        SERVE("a GET /version", "200 {}");
+        SERVE(rows[i].request, WRITTEN);
+        OK(tn_client_write(client, &rows[i].write, 1, NULL, 0, NULL, WHY));
+    }
+    const struct tn_write writes[] = {{"missing", .revision = TN_IF_MISSING}, {"a", .revision = 2}};
+    serve_write("200 {'responses':[{'response_range':{}},"
+                "{'response_range':{'kvs':[" PAIR("a") "]}}]}");
+    FAILS(tn_client_write(client, writes, 2, NULL, 0, NULL, WHY), CONFLICT,
+          "the key 'a' does not*");
+}
+
 static void a_write_with_a_flaw_is_not_sent(void **state)
 {
     (void)state;
@@ -228,8 +254,7 @@ static void a_write_with_a_flaw_is_not_sent(void **state)
         {{.key = NULL}, "the key is empty or NULL"},
         {{.key = ""}, "the key is empty or NULL"},
         {{.key = "first"}, "key 'first': the write names this key twice*"},
-        {{.key = "k", .revision = -2}, "the revision of the condition is -2*"},
-        {{.key = "k", .revision = 1}, "*set is_conditional, too"},
+        {{.key = "k", .revision = -3}, "the revision of the condition is -3*"},
         {{.key = "k", .value_bytes = 1}, "*the value is NULL*"},
         {{"k", "v", 1, .is_delete = true}, "*a deletion has no value*"},
         {{"k", .is_delete = true, .ends_with_guard = true}, "*a deletion has no value*"},
@@ -242,7 +267,7 @@ static void a_write_with_a_flaw_is_not_sent(void **state)
     }
     FAILS(tn_client_write(client, NULL, 1, NULL, 0, NULL, WHY), INVALID, "the changes are NULL*");
     FAILS(tn_client_write_sized(NULL, client, writes, 1, NULL, 0, NULL, WHY), INVALID, "*lacks*");
-    writes[1] = (struct tn_write){"k", .reserved[4] = true};
+    writes[1] = (struct tn_write){"k", .reserved[3] = true};
     FAILS(tn_client_write(client, writes, 2, NULL, 0, NULL, WHY), OLD_LIBRARY, "*");
     writes[0] = (struct tn_write){.key = "first", .value = "", .value_bytes = 10U << 20};
     writes[1] = (struct tn_write){.key = "k", .value = "", .value_bytes = 1};
@@ -349,8 +374,8 @@ static void the_holders_are_those_of_each_table_and_the_first_keys(void **state)
     SERVE("a GET /v1/status", "200 {'tables':[{'name':'t'},{'name':'u'},{'name':'v'}]}");
     SERVE("a GET /v1/who?ask=1&name=n&table=t", "200 {'token':5,'holder':{'label':'"
                                                 "check of a durable lock'}}");
-    SERVE("a GET /v1/who?ask=1&name=n&table=u", OWN_ERROR(400, "bad_request"));
-    SERVE("a GET /v1/who?name=n&table=u", "200 {'token':6,'holder':{'label':'job'},'missing':[1]}");
+    SERVE("a GET /v1/who?ask=1&name=n&table=u",
+          "200 {'token':6,'holder':{'label':'job'},'missing':[1]}");
     SERVE("a GET /v1/who?ask=1&name=n&table=v", "200 {'token':7}");
     SERVE("a GET /v1/durable?name=n", "200 {'in_use':true}");
     SERVE("a " RANGE "*",
@@ -372,7 +397,7 @@ static void a_name_is_free_only_if_no_silent_member_may_have_a_holder(void **sta
 {
     (void)state;
     static const char *const rows[][2] = {{"200 {}", NULL},
-                                          {OWN_ERROR(404, "not_found"), NULL},
+                                          {OWN_ERROR(404, "not_found"), "*upgrade them*"},
                                           {NO_LEADER, "*no leader"},
                                           {"200 {'in_use':true}", "a:1 knows no holder, but*"},
                                           {"200 {'restarting':true}", "a:1 knows no holder*"}};
@@ -420,6 +445,7 @@ int main(void)
         WITH_CLIENT(a_client_logs_in_once_and_again_when_the_users_change),
         WITH_CLIENT(a_plain_write_is_repeated_only_while_it_has_had_no_effect),
         WITH_CLIENT(a_conflict_names_the_key_whose_condition_has_failed),
+        WITH_CLIENT(a_revision_is_a_condition_by_itself),
         WITH_CLIENT(a_write_with_a_flaw_is_not_sent),
         WITH_CLIENT(all_pages_of_a_list_are_of_one_revision),
         WITH_CLIENT(a_list_begins_anew_after_a_compaction_until_its_limit),

@@ -1,6 +1,7 @@
 /* Writes in a session: what client/calls/write_once.c makes of the answers, and its times. */
 #define _GNU_SOURCE
 #include "client/public/client_internal.h"
+#include "common/os/entropy.h"
 #include "unit/client/public/scripted_client.h"
 
 #define OPEN " POST /v3/session/open {}"
@@ -14,6 +15,16 @@
 #define ENDED "412 {'code':9,'message':'etcdserver: the session has ended'}"
 #define NO_LEASE "404 {'code':5,'message':'etcdserver: requested lease not found'}"
 #define IN_DOUBT "*. The change may have been done*"
+
+static uint8_t random_byte;
+static int entropy_error;
+
+/* This replaces the library's function, so that the numbers are known. */
+int tn__entropy_draw(void *bytes, size_t length)
+{
+    memset(bytes, random_byte, length);
+    return entropy_error;
+}
 
 static int put(int timeout_ms)
 {
@@ -60,7 +71,8 @@ static void O9_a_session_that_another_call_uses_is_not_taken(void **state)
 static void O10_a_lost_answer_leads_to_the_same_copy_at_the_next_endpoint(void **state)
 {
     (void)state;
-    static const char *const lost[] = {TIMED_OUT, "CLOSE", "HANG", "504 page", "403 page"};
+    static const char *const lost[] = {TIMED_OUT,  "CLOSE",    "HANG",    "504 page",
+                                       "401 page", "408 page", "429 page"};
     for (size_t i = 0; i < sizeof(lost) / sizeof(lost[0]); i++) {
         REOPEN("endpoints=a:1,b:1");
         serve_first_copy(lost[i]);
@@ -79,7 +91,69 @@ static void O11_a_closed_idle_connection_gets_no_second_copy_without_a_probe(voi
     SERVE("a#1" COPY(2), "CLOSE");
     SERVE("+0 a#2" PROBE, UP); /* a single endpoint may be a load balancer */
     SERVE("a#2" COPY(2), NO_LEASE);
-    FAILS(put(0), UNKNOWN, "*lease not found" IN_DOUBT);
+    FAILS(put(0), NOT_FOUND, "*lease not found");
+}
+
+static void O10_each_write_draws_its_gap(void **state)
+{
+    (void)state;
+    serve_first_copy(WRITTEN);
+    OK(put(0));
+    random_byte = 0xff;
+    SERVE("a" COPY(4294967297), WRITTEN);
+    OK(put(0));
+    random_byte = 0;
+    entropy_error = TN_ERROR_IO;
+    FAILS(put(60000), NO_MEMORY, "*getrandom");
+    entropy_error = TN_OK;
+}
+
+static void O10_a_refused_write_keeps_its_number_through_rounds(void **state)
+{
+    (void)state;
+    static const char *const answers[] = {"404 page", "404 {'code':5,'message':'Not Found'}",
+                                          NO_LEADER, WRITTEN};
+    serve_first_copy(NO_LEADER);
+    for (size_t i = 0; i < sizeof(answers) / sizeof(answers[0]); i++) {
+        SERVE("a" PROBE, UP);
+        SERVE("a" COPY(1), answers[i]);
+    }
+    OK(put(60000));
+
+    SERVE("a" COPY(2), NO_LEADER);
+    FAILS(put(0), TIMEOUT, "*no leader");
+    SERVE("a" PROBE, UP);
+    SERVE("a" COPY(3), NO_LEADER);
+    SERVE("a" PROBE, UP);
+    SERVE("a" COPY(3), ENDED);
+    FAILS(put(60000), TIMEOUT, "*the session has ended");
+}
+
+static void O10_an_alarm_ends_the_write_but_a_full_disk_does_not(void **state)
+{
+    (void)state;
+    REOPEN("endpoints=a:1,b:1");
+    serve_first_copy("500 {'code':15,'message':'etcdserver: corrupt cluster'}");
+    FAILS(put(60000), DENIED, "*corrupt cluster");
+    SERVE("a" COPY(2), "429 {'code':8,'message':'database space exceeded','cause':'disk_full'}");
+    SERVE("b" PROBE, UP);
+    SERVE("b" COPY(2), WRITTEN);
+    OK(put(0));
+}
+
+static void O11_a_refusal_of_a_proxy_ends_the_write(void **state)
+{
+    (void)state;
+    serve_first_copy("413 page");
+    FAILS(put(60000), TOO_LARGE, "*status 413*");
+    SERVE("a" COPY(2), NO_LEADER);
+    SERVE("a" PROBE, UP);
+    SERVE("a" COPY(2), "403 page");
+    FAILS(put(60000), DENIED, "*status 403*");
+    SERVE("a" COPY(3), "CLOSE");
+    SERVE("a" PROBE, UP);
+    SERVE("a" COPY(3), "403 page");
+    FAILS(put(60000), UNKNOWN, "*status 403*" IN_DOUBT);
 }
 
 static void O11_doubt_lasts_through_rounds_and_logins(void **state)
@@ -216,6 +290,10 @@ int main(void)
         WITH_CLIENT(O9_a_session_that_another_call_uses_is_not_taken),
         WITH_CLIENT(O10_a_lost_answer_leads_to_the_same_copy_at_the_next_endpoint),
         WITH_CLIENT(O11_a_closed_idle_connection_gets_no_second_copy_without_a_probe),
+        WITH_CLIENT(O10_each_write_draws_its_gap),
+        WITH_CLIENT(O10_a_refused_write_keeps_its_number_through_rounds),
+        WITH_CLIENT(O10_an_alarm_ends_the_write_but_a_full_disk_does_not),
+        WITH_CLIENT(O11_a_refusal_of_a_proxy_ends_the_write),
         WITH_CLIENT(O11_doubt_lasts_through_rounds_and_logins),
         WITH_CLIENT(O11_refusals_up_to_the_time_limit_leave_the_write_unknown),
         WITH_CLIENT(O12_an_ended_session_leads_to_a_plain_write_unless_in_doubt),

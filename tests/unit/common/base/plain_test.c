@@ -82,12 +82,26 @@ static void each_byte_is_judged_at_each_offset(void **state)
     }
 }
 
+static void utf8_may_have_hidden_characters_but_no_broken_ones(void **state)
+{
+    (void)state;
+    assert_true(tn__is_utf8(""));
+    assert_true(tn__is_utf8("a\n\xc3\xa4\xe2\x80\x8b\xf4\x8f\xbf\xbf"));
+    assert_false(tn__is_utf8("a\xff"));
+    assert_false(tn__is_utf8("\x80z"));
+    assert_false(tn__is_utf8("a\xe2\x80"));        /* cut */
+    assert_false(tn__is_utf8("\xc0\x80"));         /* longer than needed */
+    assert_false(tn__is_utf8("\xed\xa0\x80"));     /* a surrogate */
+    assert_false(tn__is_utf8("\xf4\x90\x80\x80")); /* above U+10FFFF */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(hidden_characters_are_found_and_shown),
         cmocka_unit_test(what_is_shown_is_plain_and_fits),
         cmocka_unit_test(each_byte_is_judged_at_each_offset),
+        cmocka_unit_test(utf8_may_have_hidden_characters_but_no_broken_ones),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

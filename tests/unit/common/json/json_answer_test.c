@@ -71,6 +71,12 @@ static void a_zero_character_needs_its_flag(void **state)
     (void)state;
     assert_true(is_accepted("[\"a\\u0000b\"]", JSON_ALLOW_NUL));
     assert_false(is_accepted("[\"a\\u0000b\"]", 0));
+    assert_true(is_accepted("{\"a\":\"\\u0000\\n\\u0000\"}", JSON_ALLOW_NUL));
+    assert_false(is_accepted("{\"a\\u0000b\":1}", JSON_ALLOW_NUL));
+    assert_false(is_accepted("[\"\\ud83d\\u0000\"]", JSON_ALLOW_NUL));
+    assert_false(is_accepted("[\"\\u000\",1]", JSON_ALLOW_NUL));
+    assert_false(is_accepted("[\"\\x0000\"]", JSON_ALLOW_NUL));
+    assert_null(tn__json_load_answer("[1\0]", 4, JSON_ALLOW_NUL)); /* jansson overlooks the byte */
 }
 
 /* Strings are scanned eight bytes at a time. */
@@ -109,21 +115,12 @@ static void only_a_request_has_a_bound_on_arrays(void **state)
     char *text = json_dumps(array, JSON_COMPACT);
     assert_true(is_accepted(text, 0));
 
-    /* With this flag jansson refuses the duplicate key, so only our own parser can succeed. */
-    size_t size = strlen(text) + 32;
-    char *answer = malloc(size);
-    snprintf(answer, size, "{\"a\":0,\"a\":%s}", text);
-    json_t *parsed = tn__json_load_answer(answer, strlen(answer), JSON_REJECT_DUPLICATES);
-    assert_true(json_equal(json_object_get(parsed, "a"), array));
-
     struct tn__json_fault fault;
     size_t used;
     assert_null(tn__json_load_strict(text, strlen(text), &fault));
     assert_true(fault.has_long_list);
     assert_null(tn__etcd_json_load(text, strlen(text), &used, &fault));
     assert_true(fault.has_long_list);
-    json_decref(parsed);
-    free(answer);
     free(text);
     json_decref(array);
 }

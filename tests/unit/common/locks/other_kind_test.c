@@ -293,12 +293,26 @@ static void a_check_is_skipped_only_before_it_has_met_a_client(void **unused)
     (void)unused;
     struct tn__kind_check check = tn__kind_check_begin(true, false);
     assert_int_equal(tn__kind_check_take(&check, TN_KIND_NOT_OFFERED, 0, 0), TN_KIND_HOLD);
-    assert_int_equal(tn__kind_check_take(&check, TN_KIND_IMPOSSIBLE, 0, 0), TN_KIND_HOLD_UNCHECKED);
+    assert_int_equal(tn__kind_check_take(&check, TN_KIND_IMPOSSIBLE, 0, 0), TN_KIND_ASK);
+    struct tn__kind_check plain = tn__kind_check_begin(false, false);
+    assert_int_equal(tn__kind_check_take(&plain, TN_KIND_IMPOSSIBLE, 0, 0), TN_KIND_HOLD_UNCHECKED);
+    plain = tn__kind_check_begin(false, true);
+    assert_int_equal(tn__kind_check_take(&plain, TN_KIND_IMPOSSIBLE, 0, 0), TN_KIND_ASK);
     assert_int_equal(tn__kind_check_take(&check, TN_KIND_NO_ANSWER, 0, LATE_NS), TN_KIND_ASK);
     assert_int_equal(tn__kind_check_take(&check, TN_KIND_IN_USE, 7, LATE_NS), TN_KIND_QUEUE);
     check = tn__kind_check_begin(true, check.has_met);
     assert_int_equal(tn__kind_check_take(&check, TN_KIND_NOT_OFFERED, 0, 0), TN_KIND_GIVE_WAY);
     assert_int_equal(tn__kind_check_take(&check, TN_KIND_IMPOSSIBLE, 0, 0), TN_KIND_ASK);
+}
+
+static void a_denied_check_never_means_free(void **unused)
+{
+    (void)unused;
+    for (uint32_t i = 0; i < 4; i++) {
+        struct tn__kind_check check = tn__kind_check_begin((i & 1) != 0, (i & 2) != 0);
+        assert_int_equal(tn__kind_check_take(&check, TN_KIND_DENIED, 0, 0),
+                         i == 3 ? TN_KIND_GIVE_WAY : TN_KIND_FAIL);
+    }
 }
 
 static void other_checks_are_never_a_reason_to_give_way(void **unused)
@@ -342,6 +356,7 @@ int main(void)
         cmocka_unit_test(readers_do_not_take_each_other_for_holders),
         cmocka_unit_test(a_check_is_skipped_only_before_it_has_met_a_client),
         cmocka_unit_test(a_check_ends_though_the_lock_changes_hands_or_has_no_token),
+        cmocka_unit_test(a_denied_check_never_means_free),
         cmocka_unit_test(other_checks_are_never_a_reason_to_give_way),
         cmocka_unit_test(pauses_are_random_and_grow_to_a_second),
     };

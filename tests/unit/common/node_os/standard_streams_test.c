@@ -42,7 +42,7 @@ static int run_node(void)
         close(file);
     }
     struct tn_node *node = NULL;
-    struct tn_node_options options = {.listen_client = "127.0.0.1:0"};
+    struct tn_node_options options = {.listen_client = "127.0.0.1:0", .diskless = 1};
     int error = tn_node_open(&node, &options, NULL, 0);
     return error == 0 ? tn_node_close(node) : 1;
 }

@@ -158,7 +158,7 @@ static void must_open_whole(struct tn__sim_disk *disk)
     assert_in_range(record->ceiling, FORMER_CEILING - reads_fail, FORMER_CEILING);
     assert_in_range(record->restarts, FORMER_STARTS + 1, FORMER_STARTS + 2);
     assert_int_equal(record->configuration, 1);
-    assert_int_equal(record->level, 2);
+    assert_int_equal(record->level, TN_FEATURE_LEVEL_FLOOR);
     assert_int_equal(record->log_segment, 2);
     assert_int_equal(record->restart_wait_ns[0], 10);
     assert_int_equal(record->restart_wait_ns[1], 30); /* the last table, as the former last */

@@ -75,6 +75,21 @@ static void each_option_can_be_given_by_a_variable_of_tenured(void **state)
     }
 }
 
+static void an_embedding_program_refuses_only_a_misspelt_variable(void **state)
+{
+    (void)state;
+    static const char *const names[] = {"peer", "shop-colour", "listen-client-urls", "audit-log"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        tn__flags_free(&flags.flags);
+        set_variable("TENURED_", names[i], "a");
+        enum tn__flags_outcome outcome =
+            tn__flags_read(&flags.flags, &tn__shared_program, 1, (char *[]){line, NULL});
+        set_variable("TENURED_", names[i], NULL);
+        assert_int_equal(outcome, i == 0 ? TN_FLAGS_WRONG : TN_FLAGS_GO_ON);
+        assert_true(i > 0 || strstr(flags.flags.complaint, "nearest is TENURED_PEERS") != NULL);
+    }
+}
+
 static void a_variable_of_tenured_overrides_that_of_etcd(void **state)
 {
     (void)state;
@@ -117,6 +132,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_option_can_be_given_by_a_variable_of_tenured),
+        cmocka_unit_test(an_embedding_program_refuses_only_a_misspelt_variable),
         cmocka_unit_test(a_variable_of_tenured_overrides_that_of_etcd),
         cmocka_unit_test(a_variable_of_the_authority_names_users_as_its_option_does),
     };

@@ -71,6 +71,12 @@ static void what_is_not_given_stays_as_the_program_has_set_it(void **state)
     assert_int_equal(parse(&options, "--cluster other --diskless"), TN_OK);
     assert_string_equal(options.cluster, "other");
     assert_null(options.data_dir);
+    assert_int_equal(options.diskless, 1);
+    assert_int_equal(parse(&options, ""), TN_OK);
+    assert_null(options.data_dir);
+    assert_int_equal(parse(&options, "--data-dir d"), TN_OK);
+    assert_string_equal(options.data_dir, "d");
+    assert_int_equal(options.diskless, 0);
 }
 
 static void no_option_changes_without_its_flag(void **state)

@@ -183,6 +183,22 @@ static void K9_the_next_checkpoint_waits_for_a_measurement_unless_the_disk_is_ro
     assert_int_equal(claim(&usual), TN_CLAIM_NONE);
 }
 
+static void K9_no_checkpoint_begins_while_moved_records_take_the_reserve(void **unused)
+{
+    (void)unused;
+    supply.is_shrinking = true;
+    (void)update(&usual, RESERVE_MIB, 0);
+    assert_int_equal(claim(&usual), TN_CLAIM_URGENT);
+    supply.wal.measurement += 1;
+    (void)update(&usual, RESERVE_MIB - 1, 0);
+    assert_true(budget.is_outdated);
+    assert_int_equal(claim(&usual), TN_CLAIM_DEFERRED);
+    supply.is_shrinking = false;
+    supply.wal.measurement += 1;
+    (void)update(&usual, RESERVE_MIB - 1, 0);
+    assert_int_equal(claim(&usual), TN_CLAIM_URGENT);
+}
+
 static void K9_of_1000_groups_those_begin_that_fit_together(void **unused)
 {
     (void)unused;
@@ -235,6 +251,7 @@ int main(void)
         TEST(K9_a_log_that_is_not_executed_or_not_written_is_waited_for),
         TEST(K9_uncommitted_slots_leave_space_to_close_a_gap),
         TEST(K9_the_next_checkpoint_waits_for_a_measurement_unless_the_disk_is_roomy),
+        TEST(K9_no_checkpoint_begins_while_moved_records_take_the_reserve),
         TEST(K9_of_1000_groups_those_begin_that_fit_together),
         TEST(K9_the_groups_share_the_least_log_that_is_worth_a_checkpoint),
         TEST(K9_a_witness_and_an_unknown_disk_never_wait),

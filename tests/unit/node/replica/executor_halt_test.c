@@ -1,4 +1,4 @@
-/* The executor halts at an entry from a later version, and at no other entry. */
+/* The executor halts at an entry from a later version or for a missing machine, and at no other. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -172,11 +172,17 @@ static void an_entry_of_a_later_version_halts_the_executor(void **state)
     assert_int_equal(halt_at(item, 1, 0), TN_HALT_ENTRY);
 }
 
+static void a_value_for_a_missing_machine_halts_the_executor(void **state)
+{
+    (void)state;
+    assert_int_equal(halt_at(item_for(1000), 1, 0), TN_HALT_MACHINE);
+}
+
 static void what_the_former_release_has_passed_over_is_passed_over(void **state)
 {
     (void)state;
     struct item item = item_for(MACHINE);
-    assert_int_equal(halt_at(item_for(1000), TN_FEATURE_LEVEL, 0), TN_HALT_NONE);
+    assert_int_equal(halt_at(item_for(TN_MACHINE_NONE), TN_FEATURE_LEVEL, 0), TN_HALT_NONE);
     item.count = TN_ENVELOPE_BYTES_MIN - 1;
     assert_int_equal(halt_at(item, 1, 0), TN_HALT_NONE);
     assert_int_equal(halt_at(item, 2, 0), TN_HALT_ENTRY);
@@ -187,6 +193,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_machine_halts_the_executor_by_one_result_only),
         cmocka_unit_test(an_entry_of_a_later_version_halts_the_executor),
+        cmocka_unit_test(a_value_for_a_missing_machine_halts_the_executor),
         cmocka_unit_test(what_the_former_release_has_passed_over_is_passed_over),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -380,9 +380,6 @@ static void model_execute(struct model *model, const struct item *item)
         memcpy(model->result, kept->result, sizeof(model->result));
         return;
     }
-    if (item->envelope.machine == 1000) {
-        model->answer = TN__LOG_ANSWER_NO_MACHINE;
-    }
     if (item->envelope.machine == COUNTER) {
         model->sum += item->bytes[tn__log_envelope_bytes(&item->envelope)];
         snprintf(model->result, sizeof(model->result), "%llu", (unsigned long long)model->sum);
@@ -399,7 +396,6 @@ static struct item draw_item(const struct model *model, uint64_t *random, uint64
     struct tn__log_envelope envelope = {
         .machine = tn__random_below(random, 8) == 0    ? OTHER
                    : tn__random_below(random, 10) == 0 ? TN_MACHINE_NONE
-                   : tn__random_below(random, 15) == 0 ? 1000U
                                                        : COUNTER,
         .node = (tn_node_id)(tn__random_below(random, 2) == 0 ? SELF : SELF + 1),
         .restart_word = tn__random_below(random, 4) == 0 ? WORD - 1 : WORD,

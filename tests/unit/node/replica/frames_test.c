@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "common/node_base/crc32c.h"
-#include "common/node_base/feature_level.h"
 #include "node/replica/peers/frames.h"
 #include "node/replica/apply/payload.h"
 #include "support/replica_world.h"
@@ -224,7 +223,6 @@ static void a_long_note_takes_the_bulk_connection_if_there_is_one(void **state)
     (void)state;
     struct tn__frames frames;
     frames_begin(&frames, 0);
-    frames.level = TN_FEATURE_SHORT_CONTROL;
     tn__frames_connected(&frames, 1, TN_CHANNEL_CONTROL);
     assert_int_equal(channel_for(&frames, SHORT + 1, false), TN_CHANNEL_CONTROL);
     frames.awaits_bulk = 2;
@@ -232,8 +230,6 @@ static void a_long_note_takes_the_bulk_connection_if_there_is_one(void **state)
     tn__frames_connected(&frames, 1, TN_CHANNEL_BULK);
     assert_int_equal(channel_for(&frames, SHORT + 1, false), TN_CHANNEL_BULK);
     assert_int_equal(channel_for(&frames, SHORT, false), TN_CHANNEL_CONTROL);
-    frames.level = TN_FEATURE_SHORT_CONTROL - 1;
-    assert_int_equal(channel_for(&frames, SHORT + 1, false), TN_CHANNEL_CONTROL);
     frames_end(&frames);
 }
 
@@ -242,7 +238,6 @@ static void a_short_group_report_does_not_overtake_a_long_one(void **state)
     (void)state;
     struct tn__frames frames;
     frames_begin(&frames, 0);
-    frames.level = TN_FEATURE_SHORT_CONTROL;
     for (uint32_t connections = 0; connections < 2; connections++) {
         tn__frames_connected(&frames, 1, TN_CHANNEL_CONTROL);
         tn__frames_connected(&frames, 1, TN_CHANNEL_BULK);

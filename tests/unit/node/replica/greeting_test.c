@@ -8,7 +8,6 @@
 
 #include <cmocka.h>
 
-#include "common/node_base/crc32c.h"
 #include "node/replica/peers/greeting.h"
 #include "support/hello.h"
 
@@ -86,9 +85,6 @@ static void versions_without_a_common_one_are_refused(void **state)
     theirs.version_min = TN_PROTOCOL_VERSION_MAX + 1;
     memcpy(theirs.release, "9.0.0", sizeof("9.0.0"));
     assert_refused(&theirs, TN_ERROR_VERSION, "a (node 1) runs tenure", "upgrade it to 9.0.0");
-    theirs.version_min = 1;
-    theirs.version_max = 1;
-    assert_refused(&theirs, TN_ERROR_VERSION, "has level 1", "b (node 2) runs tenure 0.1.0");
 }
 
 static void U4_a_program_that_does_not_know_the_level_is_refused(void **state)
@@ -96,6 +92,7 @@ static void U4_a_program_that_does_not_know_the_level_is_refused(void **state)
     (void)state;
     struct tn__hello theirs = hello_with_tables(2);
     theirs.version_max = TN_PROTOCOL_VERSION_MIN;
+    memcpy(theirs.release, "0.1.0", sizeof("0.1.0"));
     assert_int_equal(answer_to(&theirs), TN_OK);
     tn__greeting_raise(&greeting, 2); /* before the other side has accepted */
     assert_int_equal(tn__greeting_agreed(&greeting, 1, &answer.accepted), TN_GREETING_OVERTAKEN);
@@ -141,6 +138,7 @@ static void T2_tables_are_compared_by_name_and_order(void **state)
     assert_refused(&theirs, TN_ERROR_WRONG_CONFIGURATION, "which this node does not have",
                    "a lease table carts");
     theirs = hello_with_tables(2);
+    theirs.diskless = 1; /* so the durations must be equal */
     theirs.tables[0] = theirs.tables[1];
     theirs.tables[1] = greeting.hello.tables[0];
     memcpy(theirs.table_names[0], "users", 6);
@@ -157,23 +155,25 @@ static void T2_T3_a_duration_that_differs_is_refused_by_its_name(void **state)
 {
     (void)state;
     struct tn__hello theirs = hello_with_tables(2);
+    theirs.diskless = 1;
     theirs.tables[0].proposer_ns = 9 * TN_SECOND;
     assert_refused(&theirs, TN_ERROR_WRONG_CONFIGURATION, "10s", "lease time of 9s");
     theirs = hello_with_tables(2);
+    theirs.diskless = 1;
     theirs.tables[1].acceptor_ns--;
     assert_refused(&theirs, TN_ERROR_WRONG_CONFIGURATION, "250.000001ms",
                    "second duration of 250ms in lease table users");
     theirs = hello_with_tables(2);
+    theirs.diskless = 1;
     theirs.tables[0].restart_wait_ns--;
     assert_refused(&theirs, TN_ERROR_WRONG_CONFIGURATION, "12s", "restart wait of 11.999999999s");
 }
 
-static void Q1_durations_may_differ_from_the_feature_level_on_and_with_node_files(void **state)
+static void Q1_durations_may_differ_with_node_files(void **state)
 {
     (void)state;
     struct tn__hello theirs = hello_with_tables(2);
     theirs.tables[0].proposer_ns = 9 * TN_SECOND;
-    tn__greeting_raise(&greeting, TN_FEATURE_LEASE_TIMES);
     assert_int_equal(answer_to(&theirs), TN_OK);
     assert_int_equal(answer.accepted.program.asked_ns[0], 9 * TN_SECOND);
     theirs.diskless = 1;
@@ -270,10 +270,6 @@ static void a_member_with_a_lower_id_makes_the_connections_that_are_missing(void
     struct tn__hello theirs = hello_with_tables(2);
     struct tn__hello_arrival arrival = {.hello = &theirs, .dialled = TN_HELLO_NO_MEMBER};
     tn__greeting_init(&greeting, &ours, none, false);
-    theirs.version_max = tn__protocol_of_level(TN_FEATURE_EITHER_DIALS - 1);
-    tn__greeting_answer(&greeting, &arrival, &answer);
-    assert_int_equal(answer.error, TN_ERROR_BUSY);
-    theirs.version_max = tn__protocol_of_level(TN_FEATURE_EITHER_DIALS);
     tn__greeting_answer(&greeting, &arrival, &answer);
     assert_int_equal(answer.error, TN_OK);
     arrival.control_word = theirs.restart_word;
@@ -309,7 +305,9 @@ static void a_newcomer_without_proof_must_be_the_process_at_its_address(void **s
 
     arrival.is_proved = true;
     assert_false(tn__greeting_needs_address(&greeting, &arrival));
-    arrival.is_proved = false;
+    arrival.is_only_local = true;
+    assert_true(tn__greeting_needs_address(&greeting, &arrival));
+    arrival.is_proved = arrival.is_only_local = false;
     memset(theirs.disk_id, 0, sizeof(theirs.disk_id)); /* as that of a founder in the roster */
     assert_true(tn__greeting_needs_address(&greeting, &arrival));
 }
@@ -424,33 +422,6 @@ static void V4_only_a_member_can_end_the_part_of_a_node(void **state)
         why, "the data directory of a is out of date (an old copy), so it does not vote");
 }
 
-/* The list of b's last start. */
-static void greet_with_list(const char *names)
-{
-    struct tn__hello_accepted accepted = {.listed.count = (uint32_t)strlen(names),
-                                          .program.known = 1};
-    for (uint32_t i = 0; i < accepted.listed.count; i++) {
-        accepted.listed.names[i] = tn__crc32c(0, names + i, 1);
-    }
-    (void)tn__greeting_agreed(&greeting, 1, &accepted);
-}
-
-static void G1_a_list_speaks_against_names_that_it_lacks(void **state)
-{
-    (void)state;
-    struct tn__roster *members = &greeting.hello.members;
-    members->founders = members->voters = 7;
-    assert_int_equal(tn__greeting_unlisted(&greeting, "d", 7), 0); /* no lists */
-    greet_with_list("abc");
-    assert_int_equal(tn__greeting_unlisted(&greeting, "d", 7), 2);
-    assert_int_equal(tn__greeting_unlisted(&greeting, "c", 3), 0); /* c comes back */
-    greet_with_list("abcd");
-    assert_int_equal(tn__greeting_unlisted(&greeting, "d", 7), 0);
-    assert_int_equal(tn__greeting_unlisted(&greeting, "d", 3), 4); /* c can't be asked */
-    members->founders = 1;
-    assert_int_equal(tn__greeting_unlisted(&greeting, "d", 3), 0);
-}
-
 /* Of a cluster whose members can change. */
 static struct tn__hello hello_at_version(tn_node_id node, uint32_t count, uint32_t version)
 {
@@ -511,8 +482,7 @@ int main(void)
         cmocka_unit_test_setup(F3_members_are_compared_by_name_and_id, setup),
         cmocka_unit_test_setup(T2_tables_are_compared_by_name_and_order, setup),
         cmocka_unit_test_setup(T2_T3_a_duration_that_differs_is_refused_by_its_name, setup),
-        cmocka_unit_test_setup(
-            Q1_durations_may_differ_from_the_feature_level_on_and_with_node_files, setup),
+        cmocka_unit_test_setup(Q1_durations_may_differ_with_node_files, setup),
         cmocka_unit_test_setup(names_that_are_too_long_for_a_refusal_are_counted, setup),
         cmocka_unit_test_setup(a_member_that_answers_in_place_of_another_is_refused, setup),
         cmocka_unit_test_setup(a_fallback_counts_with_the_known_ids_of_cluster_member_and_disk,
@@ -527,7 +497,6 @@ int main(void)
         cmocka_unit_test_setup(V4_a_start_that_another_has_overtaken_is_refused, setup),
         cmocka_unit_test_setup(V4_only_a_member_can_end_the_part_of_a_node, setup),
         cmocka_unit_test(J10_only_a_member_with_a_later_roster_calls_another_one_removed),
-        cmocka_unit_test_setup(G1_a_list_speaks_against_names_that_it_lacks, setup),
         cmocka_unit_test_setup(two_clusters_are_shown_with_their_members_and_last_writes, setup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -44,6 +44,13 @@ static int execute(void *data, const struct tn_execution *execution)
     return TN_EXECUTED;
 }
 
+static int discard(void *data, const struct tn_execution *execution)
+{
+    (void)data;
+    (void)execution;
+    return TN_EXECUTED;
+}
+
 static uint64_t covered(void *data, uint32_t group)
 {
     (void)group;
@@ -59,13 +66,14 @@ static void *no_caller(void *context, const struct tn_log_entry *entry)
 
 static void start(struct member *member, const struct tn__system_state *state)
 {
-    const struct tn_state_machine machine = {
-        .id = MACHINE, .data = member, .execute = execute, .covered = covered};
+    const struct tn_state_machine machines[] = {
+        {.id = MACHINE, .data = member, .execute = execute, .covered = covered},
+        {.id = MACHINE + 1, .execute = discard}};
     struct tn__executor_options options = {.state = state,
                                            .committed = state->slot,
                                            .node = 1,
-                                           .machines_count = 1,
-                                           .machines = &machine,
+                                           .machines_count = 2,
+                                           .machines = machines,
                                            .held = &member->held,
                                            .memory = tn__memory_heap};
     tn__block_list_init(&member->held);

@@ -77,11 +77,42 @@ static void the_names_and_hosts_of_the_roster_and_the_options_are_known(void **s
     }
 }
 
+static void a_newcomer_without_proof_needs_an_address_from_an_operator(void **state)
+{
+    (void)state;
+    static const struct {
+        struct tn__gate_newcomer newcomer;
+        struct tn__gate_rule rule;
+    } rows[] = {
+        {{.rbac = TN_RBAC_OFF, .is_local = true}, {.is_exempt = true}},
+        {{.rbac = TN_RBAC_ON, .is_local = true}, {0}},
+        {{.rbac = TN_RBAC_UNKNOWN, .is_local = true}, {.may_relax = true}},
+        {{.rbac = TN_RBAC_OFF}, {0}},
+        {{.rbac = TN_RBAC_UNKNOWN}, {0}},
+        {{.rbac = TN_RBAC_ON, .reserved = "r:1", .listed = "l:1"}, {.address = "r:1"}},
+        {{.rbac = TN_RBAC_ON, .in_roster = "m:1"}, {.address = "m:1"}},
+        {{.rbac = TN_RBAC_ON, .in_roster = "m:1", .listed = "l:1"}, {.address = "l:1"}},
+        {{.rbac = TN_RBAC_ON, .listed = "l:1"}, {0}},
+        {{.rbac = TN_RBAC_UNKNOWN, .listed = "l:1"}, {.may_relax = true}},
+        {{.rbac = TN_RBAC_OFF, .listed = "l:1"}, {.address = "l:1"}},
+        {{.rbac = TN_RBAC_ON, .listed = "l:1", .is_after_recovery = true}, {.address = "l:1"}},
+        {{.rbac = TN_RBAC_ON, .is_local = true, .is_after_recovery = true}, {0}},
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        const struct tn__gate_rule rule = tn__gate_rule_for(&rows[i].newcomer);
+        assert_int_equal(rule.is_exempt, rows[i].rule.is_exempt);
+        assert_int_equal(rule.may_relax, rows[i].rule.may_relax);
+        assert_string_equal(rule.address != NULL ? rule.address : "",
+                            rows[i].rule.address != NULL ? rows[i].rule.address : "");
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_rule_applies_with_one_ca_no_key_and_restricted_rights),
         cmocka_unit_test(the_names_and_hosts_of_the_roster_and_the_options_are_known),
+        cmocka_unit_test(a_newcomer_without_proof_needs_an_address_from_an_operator),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

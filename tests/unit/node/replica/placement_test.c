@@ -9,7 +9,6 @@
 
 #include <tenure/error.h>
 
-#include "common/node_base/feature_level.h"
 #include "common/node_base/group_keys.h"
 #include "node/replica/members/deletion.h"
 #include "node/replica/members/membership.h"
@@ -162,11 +161,10 @@ static void G5_what_may_be_deleted_and_what_may_be_founded(void **state)
     const struct tn__placement on_all = tn__placement_of_all(&roster, 0);
     const struct tn__placement dissolved = placed_on(0, 0, 0);
     struct tn__placement placed = placed_on(B | C, B | C, 0);
-    assert_true(tn__deletion_holds_up(&placed, next, TN_FEATURE_HOLDINGS));
-    assert_true(tn__deletion_holds_up(&on_all, next, TN_FEATURE_GROUP_REPORTS));
-    assert_false(tn__deletion_holds_up(&on_all, next, TN_FEATURE_HOLDINGS));
-    assert_false(tn__deletion_holds_up(&on_all, 0, TN_FEATURE_GROUP_REPORTS));
-    assert_false(tn__deletion_holds_up(&dissolved, next, TN_FEATURE_GROUP_REPORTS));
+    assert_true(tn__deletion_holds_up(&placed, next));
+    assert_true(tn__deletion_holds_up(&on_all, next));
+    assert_false(tn__deletion_holds_up(&on_all, 0));
+    assert_false(tn__deletion_holds_up(&dissolved, next));
     assert_true(tn__deletion_is_allowed(&on_all, 0, 0));
     assert_true(tn__deletion_is_allowed(&dissolved, 0, 0));
     assert_true(tn__deletion_is_allowed(&placed, 0, 1));

@@ -190,7 +190,6 @@ static void a_bad_view_of_a_log_is_found(void **state)
     BAD_VIEW(unopened_log()->keeps_up = true, "has_state");
     BAD_VIEW(unopened_log()->able = SELF, "log->able");
     BAD_VIEW(unopened_log()->unnamed = READY, "log->unnamed");
-    BAD_VIEW(unopened_log()->silent = READY, "log->silent");
     BAD_VIEW(unopened_log()->is_changing = true, "log->is_changing");
 }
 

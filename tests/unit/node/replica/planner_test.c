@@ -72,11 +72,11 @@ static const char *const member_words[] = {
     "untested",           /* that link has not been tested for the newest roster */
     "starting",           /* it was admitted or started a moment ago */
     "announced",          /* an operator has added it before its start */
+    "outrun",             /* it reports that the writes outrun its copy of a checkpoint */
     "low_space",          /* it reports a nearly full disk */
     "has_store",          /* this node can open the key-value store */
     "self",               /* this node, which acts for no other member */
     "reading",            /* this node, which has not read the cluster log */
-    "level_1", "level_3", /* this node has that feature level */
 };
 
 static const char *const group_words[] = {
@@ -175,6 +175,7 @@ static void read_reports(const char *text)
         }
         seen->conditions[i] =
             ((marked(text, "restarting") & member) != 0 ? TN_TROUBLE_RESTART_WAIT : 0) |
+            ((marked(text, "outrun") & member) != 0 ? TN_TROUBLE_OUTRUN : 0) |
             ((marked(text, "low_space") & member) != 0 ? TN_TROUBLE_DISK_LOW : 0);
         scene.roster.disk_ids[i][8] = (marked(text, "announced") & member) != 0;
     }
@@ -186,14 +187,18 @@ static void read_delays(const char *text)
     struct tn__seen *seen = &scene.seen;
     struct tn__seen real = {.roster = &scene.roster,
                             .view = seen->view,
-                            .level = TN_FEATURE_GROUP_REPORTS - 1,
                             .own = 1,
                             .is_recent = marked(text, "starting") != 0};
+    uint8_t groups[TN_GROUP_REPORT_BYTES_MAX];
+    size_t length = tn__group_report_begin(groups, scene.roster.version, 0);
+    length = tn__group_report_add(groups, length, TN_CLUSTER_GROUP,
+                                  (struct tn__reported_group){.state = TN_GROUP_SOUND});
     tn_member_set poor = marked(text, "poor");
     tn_member_set untested = marked(text, "untested");
     for (tn_member_set left = listed(text) & seen->view.connected; left != 0; left &= left - 1) {
         tn_member_set member = tn__first_member(left);
         const struct tn__member_report report = {
+            .groups = {groups, length},
             .is_slow = (marked(text, "slow") & member) != 0,
             .slow_links = member == tn__first_member(poor) ? poor : 0,
             .untested_links = member == tn__first_member(untested) ? untested : 0};
@@ -238,9 +243,6 @@ static struct tn__seen *see(const struct row *row)
     scene.seen.moved = ~marked(text, "unmoved");
     scene.seen.has_never_voted = marked(text, "never_voted") != 0;
     scene.seen.own = marked(text, "self") != 0 ? marked(text, "self") : TN_ALL_MEMBERS;
-    scene.seen.level = marked(text, "level_1") != 0   ? 1
-                       : marked(text, "level_3") != 0 ? 3
-                                                      : scene.seen.level;
     scene.seen.closed_group = marked(text, "closed") != 0 ? GROUP : TN_NO_GROUP;
     scene.seen.closed_of_all = scene.seen.closed_group;
     scene.seen.has_store = marked(text, "has_store") != 0;
@@ -488,7 +490,6 @@ static void a_change_ends_when_the_voters_have_stored_it(void **state)
         {"a b c(learner,leaving,never_voted)", "[on_all,unstored]", "cluster", "release c"},
         {"a(closed) b c(learner,leaving)", NULL, "cluster", "wait closed 7 a"},
         {"a(self) b c(learner,leaving,disk)", NULL, "cluster", "release c"},
-        {"a(self,level_1) b c(learner,leaving,disk)", NULL, "cluster", "wait under_way"},
     };
     check_rows(rows, COUNT(rows), tell_step);
 }
@@ -781,7 +782,6 @@ static void Z4_a_change_can_be_cancelled_until_the_vote_is_lost(void **state)
     (void)state;
     static const struct row rows[] = {
         {"a b(leaving) c(absent)", NULL, "cancel b", "leaving:"},
-        {"a(level_3) b(leaving) c(absent)", NULL, "cancel b", "VERSION"},
         {"a b(learner,leaving) c", NULL, "cancel b", "CONFLICT too_late b"},
         {"a b c(absent) d(ready)", NULL, "cancel d", "leaving: d"},
         {"a b c", NULL, "cancel b", "CONFLICT nothing_pending b"},
@@ -1007,6 +1007,19 @@ static void tell_member_status(struct tn__seen *seen, const char *member, struct
     seen->cluster.log.leads = false;
     tn__text_add(text, "shows:");
     add_obstacle(text, tn__plan_member_status(seen, (uint32_t)__builtin_ctz(member_of(member[0]))));
+}
+
+static void K9_a_wait_for_a_member_that_the_writes_outrun_names_that(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {"a b(self) c d(learner,outrun)", NULL, "d", "shows: outrun d"},
+        {"a(cut) b(self) c d(learner,cut,outrun)", NULL, "d", "shows: outrun d"},
+        {"a b(self) c d(learner,slow,outrun)", NULL, "d", "shows: outrun d"},
+        {"a b(self) c(outrun) d(learner)", NULL, "d", "shows: catching_up d"},
+        {"a b(self) c d(learner,absent,outrun)", NULL, "d", "shows: not_connected d"},
+    };
+    check_rows(rows, COUNT(rows), tell_member_status);
 }
 
 static void Z4_a_wait_that_a_missing_link_keeps_from_ending_names_it(void **state)
@@ -1362,6 +1375,7 @@ int main(void)
         cmocka_unit_test(Z5_a_member_may_stop_if_the_others_go_on_at_once),
         cmocka_unit_test(Z6_may_stop_says_why_it_is_no),
         cmocka_unit_test(Z6_no_remedy_starts_or_removes_a_member_that_another_one_reaches),
+        cmocka_unit_test(K9_a_wait_for_a_member_that_the_writes_outrun_names_that),
         cmocka_unit_test(Z4_a_wait_that_a_missing_link_keeps_from_ending_names_it),
         cmocka_unit_test(Z4_a_member_with_a_fault_shows_that_in_place_of_a_delay),
         cmocka_unit_test(Z4_a_held_learner_shows_why_its_promotion_would_be_refused),

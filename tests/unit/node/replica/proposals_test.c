@@ -486,30 +486,6 @@ static void N4_a_refused_id_is_final_unless_a_copy_may_be_under_way(void **state
     assert_int_equal(outcomes[0].result.slot, 0);
 }
 
-static void N4_a_first_request_waits_for_the_level_for_a_limited_time(void **state)
-{
-    (void)state;
-    struct tn__call *brief = submit(2 * TN_SECOND, 5);
-    struct tn__call *patient = submit(TN_TIME_NEVER, 6);
-    struct tn__call *plain = submit(TN_TIME_NEVER, 0);
-    plain->envelope.machine += 1;
-    proposals.level = TN_FEATURE_LEVEL_FIRST;
-    for (tn_time now = 0; now <= TN_SECOND; now += PARKED_NS) {
-        tn__proposals_timers(&proposals, now);
-        tn__proposals_await_level(&proposals, now);
-        (void)tn__proposals_flush(&proposals);
-        tn__proposals_check(&proposals);
-        assert_int_equal(plain->place, TN_CALL_GIVEN);
-        assert_int_equal(brief->place, now < TN_SECOND ? TN_CALL_PARKED : TN_CALL_GIVEN);
-        assert_int_equal(patient->place, TN_CALL_PARKED);
-    }
-    proposals.level = TN_FEATURE_CHOSEN_IDS;
-    tn__proposals_timers(&proposals, tn__proposals_deadline(&proposals));
-    (void)tn__proposals_flush(&proposals);
-    assert_int_equal(patient->place, TN_CALL_GIVEN);
-    assert_int_equal(patient->envelope.level, TN_FEATURE_CHOSEN_IDS);
-}
-
 static void N4_a_call_with_an_id_is_repeated_after_its_second_slot(void **state)
 {
     (void)state;
@@ -520,21 +496,6 @@ static void N4_a_call_with_an_id_is_repeated_after_its_second_slot(void **state)
     assert_int_equal(call->place, TN_CALL_PARKED);
     tn__proposals_timers(&proposals, 100);
     expect(0, TN_ERROR_UNKNOWN);
-}
-
-static void N8_no_call_overtakes_one_that_waits_for_the_level(void **state)
-{
-    (void)state;
-    struct tn__call *first = submit(TN_TIME_NEVER, 5);
-    struct tn__call *second = submit(TN_TIME_NEVER, 0);
-    tn__proposals_await_level(&proposals, 0);
-    (void)tn__proposals_flush(&proposals);
-    struct tn__call *third = submit(TN_TIME_NEVER, 0);
-    (void)tn__proposals_flush(&proposals);
-    tn__proposals_timers(&proposals, PARKED_NS);
-    (void)tn__proposals_flush(&proposals);
-    assert_int_equal(second->number, first->number + 1);
-    assert_int_equal(third->number, first->number + 2);
 }
 
 /* Without an id, the first copy may have had its effect in a slot of a copied checkpoint. */
@@ -589,8 +550,6 @@ int main(void)
         PROPOSALS_TEST(a_call_that_is_committed_at_its_deadline_ends_too),
         PROPOSALS_TEST(a_call_does_not_end_while_a_machine_looks_at_its_context),
         PROPOSALS_TEST(N4_a_refused_id_is_final_unless_a_copy_may_be_under_way),
-        PROPOSALS_TEST(N4_a_first_request_waits_for_the_level_for_a_limited_time),
-        PROPOSALS_TEST(N8_no_call_overtakes_one_that_waits_for_the_level),
         PROPOSALS_TEST(N4_a_call_with_an_id_is_repeated_after_its_second_slot),
         PROPOSALS_TEST(N7_a_conflict_of_a_second_copy_is_certain_only_with_an_id),
         PROPOSALS_TEST(large_values_are_proposed_over_several_turns_in_their_order),

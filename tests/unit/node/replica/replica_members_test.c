@@ -66,8 +66,7 @@ static void *aligned(size_t bytes)
 
 static void *lease_memory;
 
-static struct tn__replica *make_at_level(const struct tn__roster *roster, uint32_t self,
-                                         uint32_t level)
+static struct tn__replica *make(const struct tn__roster *roster, uint32_t self)
 {
     static struct tn_node_counters counters;
     struct tn_lease_options lease = {.tables_count = 1,
@@ -87,17 +86,11 @@ static struct tn__replica *make_at_level(const struct tn__roster *roster, uint32
                   .notify_lease = ignore_notice,
                   .members = tell_members},
         .lease = tn_lease_init(lease_memory, &lease, 1),
-        .level = level,
     };
     memcpy(options.frames.members, roster->ids, sizeof(roster->ids));
     struct tn__replica *replica = tn__replica_init(aligned(tn__replica_size(0)), &options);
     tn__replica_begin_members(replica, roster, "", 1, 1);
     return replica;
-}
-
-static struct tn__replica *make(const struct tn__roster *roster, uint32_t self)
-{
-    return make_at_level(roster, self, TN_FEATURE_LEVEL_FIRST);
 }
 
 static void end(struct tn__replica *replica)
@@ -135,7 +128,8 @@ static void only_voters_make_a_majority(void **state)
     (void)state;
     struct tn__roster roster = found(5);
     struct tn__replica *replica = make(&roster, 0);
-    const struct tn__program program = {.known = 1, .level = 1, .has_disk = true};
+    const struct tn__program program = {
+        .known = TN_FEATURE_LEVEL, .level = TN_FEATURE_LEVEL, .has_disk = true};
     tn__replica_connected(replica, 3, 1, 1, &program, 2, 1);
     tn__replica_connected(replica, 4, 1, 1, &program, 2, 1);
     assert_false(tn__replica_has_quorum(replica));
@@ -144,30 +138,27 @@ static void only_voters_make_a_majority(void **state)
     end(replica);
 }
 
-/* A greeting brings it. The level is decided then, and not used before it is stored. */
-static void U4_a_roster_of_a_later_level_shows_that_level(void **state)
+/* `bytes` has the note behind the room for a header. */
+static enum tn__frame_fault take_note(struct tn__replica *replica, uint32_t member,
+                                      const uint8_t *bytes, size_t length)
 {
-    (void)state;
-    struct tn__roster roster = found(3);
-    struct tn__replica *replica = make(&roster, 0);
-    roster.version = 2;
-    roster.pinned = 2;
-    tn__replica_learn_members(replica, &roster, 2, 1);
-    assert_int_equal(replica->levels.decided, TN_FEATURE_MEMBER_ORDERS);
-    assert_int_equal(tn__replica_level(replica), TN_FEATURE_LEVEL_FIRST);
-    end(replica);
-}
-
-static enum tn__frame_fault report(struct tn__replica *replica, uint32_t member, uint32_t troubles,
-                                   tn_member_set unreached)
-{
-    uint8_t bytes[TN_FRAME_HEADER_BYTES + TN_HEALTH_NOTE_BYTES_MAX];
-    size_t length = tn__health_note_write(bytes + TN_FRAME_HEADER_BYTES, troubles,
-                                          replica->frames.options.members, unreached);
     const struct tn__frame_header header = {.kind = TN_FRAME_NOTE,
                                             .length = TN_FRAME_HEADER_BYTES + (uint32_t)length,
                                             .sender = (tn_node_id)(member + 1)};
     return tn__replica_frame(replica, member, bytes, &header, replica->now, 1);
+}
+
+/* A health report, and the group report that follows it. */
+static enum tn__frame_fault report(struct tn__replica *replica, uint32_t member, uint32_t troubles,
+                                   tn_member_set unreached)
+{
+    uint8_t bytes[TN_FRAME_HEADER_BYTES + TN_GROUP_REPORT_BYTES_MAX];
+    uint8_t *note = bytes + TN_FRAME_HEADER_BYTES;
+    size_t length =
+        tn__health_note_write(note, troubles, replica->frames.options.members, unreached);
+    assert_int_equal(take_note(replica, member, bytes, length), TN_FRAME_FAULT_NONE);
+    length = tn__group_report_begin(note, replica->members.roster.version, 0);
+    return take_note(replica, member, bytes, length);
 }
 
 static bool may_stop(const struct tn__replica *replica, uint32_t member)
@@ -179,8 +170,9 @@ static void a_member_with_a_trouble_counts_as_absent(void **state)
 {
     (void)state;
     const struct tn__roster roster = found(3);
-    const struct tn__program program = {.known = 3, .level = 3, .has_disk = true};
-    struct tn__replica *replica = make_at_level(&roster, 0, TN_FEATURE_HEALTH);
+    const struct tn__program program = {
+        .known = TN_FEATURE_LEVEL, .level = TN_FEATURE_LEVEL, .has_disk = true};
+    struct tn__replica *replica = make(&roster, 0);
     tn__replica_connected(replica, 1, 1, 1, &program, 2, 1);
     tn__replica_connected(replica, 2, 1, 1, &program, 2, 1);
     assert_int_equal(tn__replica_troubles(replica, 0), TN_TROUBLE_RESTART_WAIT);
@@ -213,7 +205,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(J10_a_member_that_has_left_learns_no_later_members),
-        cmocka_unit_test(U4_a_roster_of_a_later_level_shows_that_level),
         cmocka_unit_test(only_voters_make_a_majority),
         cmocka_unit_test(a_member_with_a_trouble_counts_as_absent),
     };

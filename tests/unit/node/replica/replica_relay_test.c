@@ -61,7 +61,6 @@ static int set_up(void **state)
     stage.replica->world.note = take_note;
     stage.replica->frames.options.memory = &memory;
     stage.replica->frames.options.members_count = 3;
-    stage.replica->frames.level = stage.replica->levels.used = TN_FEATURE_FORWARDING;
     stage.replica->frames.connected[TN_CHANNEL_CONTROL] = 1U << NEAR;
     stage.replica->health.have_reported = 1U << NEAR;
     return 0;
@@ -106,15 +105,12 @@ static void H9_no_answer_and_no_lease_of_a_group_is_relayed(void **state)
     assert_false(is_relayed(TN_MESSAGE_ACCEPT, TN_GROUP_LEASE_PREFIX "1"));
 }
 
-static void H9_a_relay_needs_the_level_and_a_connection_to_the_target(void **state)
+static void H9_a_relay_needs_a_connection_to_the_target(void **state)
 {
     (void)state;
     assert_int_equal(tn__replica_relayed(stage.replica), 1U << FAR);
     stage.replica->health.unreached[NEAR] = 1U << FAR;
     assert_int_equal(tn__replica_relayed(stage.replica), 0);
-    assert_false(is_relayed(TN_MESSAGE_ACCEPT, "job"));
-    stage.replica->health.unreached[NEAR] = 0;
-    stage.replica->levels.used = TN_FEATURE_FORWARDING - 1;
     assert_false(is_relayed(TN_MESSAGE_ACCEPT, "job"));
 }
 
@@ -172,7 +168,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(H9_no_answer_and_no_lease_of_a_group_is_relayed),
-        TEST(H9_a_relay_needs_the_level_and_a_connection_to_the_target),
+        TEST(H9_a_relay_needs_a_connection_to_the_target),
         TEST(H9_a_head_start_lasts_until_a_relayed_prepare_is_here),
         TEST(C18_a_witness_relays_items_but_no_request),
         TEST(a_second_relay_and_a_part_of_a_note_are_refused),

@@ -300,10 +300,14 @@ static void K2_no_piece_is_sent_twice_over_a_slow_link(void **state)
     struct tn__bulk_pings pings = {.members = 1};
     const struct tn__receiver *receiver = &members[2].transfer.receiver;
     members[2].transfer.options.pings = &pings;
-    up = 1U << 0 | 1U << 2;
+    up = 1U << 0 | 1U << 1 | 1U << 2;
     save(0, 100, 80 * BLOCK_BYTES, GROUP);
     begin(2);
+    while (receiver->next == 0) { /* the head is short */
+        step();
+    }
     for (uint32_t tick = 1; receiver->state == TN_RECEIVER_COPIES; tick++) {
+        assert_int_equal(receiver->member, 0);
         assert_true(tick < 50 * 90);
         now += 100 * TN_MILLISECOND;
         pings.to[0].arrived_at = now;
@@ -323,6 +327,35 @@ static void K2_no_piece_is_sent_twice_over_a_slow_link(void **state)
     }
     must_have(2, 100, 80 * BLOCK_BYTES);
     assert_int_equal(members[0].transfer.sender.sent, receiver->kept);
+}
+
+/* The pieces wait behind other frames. Meanwhile the receiver repeats its request, and tries each
+ * member several times. */
+static void K2_requests_without_an_answer_queue_no_blocks(void **state)
+{
+    (void)state;
+    up = 1U << 0 | 1U << 1 | 1U << 2;
+    save(0, 100, 4 * BLOCK_BYTES, GROUP);
+    save(1, 100, 4 * BLOCK_BYTES, GROUP);
+    begin(2);
+    for (uint32_t tick = 0; tick < 300; tick++) {
+        now += 100 * TN_MILLISECOND;
+        look(2);
+        while (mail_count > 0) {
+            if (mail[0].to == 2) {
+                assert_int_equal(mail[0].message.slot, 0);
+                free(mail[0].bytes);
+                memmove(&mail[0], &mail[1], --mail_count * sizeof(mail[0]));
+            } else {
+                deliver();
+            }
+        }
+        look(0);
+        look(1);
+    }
+    assert_true(members[0].transfer.sender.sent > 1 && members[1].transfer.sender.sent > 1);
+    assert_true(run(2, 10 * TN_SECOND));
+    must_have(2, 100, 4 * BLOCK_BYTES);
 }
 
 /* Member 0 sends a piece every 200 ms. After `quick_ns` its link counts as slow, and member 1 has
@@ -584,9 +617,9 @@ static void C2_pieces_are_sent_no_faster_than_the_option_allows(void **state)
     assert_in_range(now - begin, 2 * TN_SECOND, 9 * TN_SECOND);
 }
 
-/* Member 0 has replaced the checkpoint that it sends, and its log waits. Returns the seconds for
- * which it still holds the log. */
-static uint64_t hold_log_during_wait(uint64_t slot)
+/* Member 0 has replaced the checkpoint that it sends, and its log waits. Returns the time for which
+ * it still holds the log. */
+static tn_time hold_log_during_wait(uint64_t slot, tn_time *paused_at)
 {
     struct tn__transfer *transfer = &members[0].transfer;
     save(0, slot, 20 * BLOCK_BYTES, GROUP);
@@ -598,21 +631,79 @@ static uint64_t hold_log_during_wait(uint64_t slot)
     transfer->sender.newest = slot + 1;
     transfer->sender.needs_space = true;
     transfer->sender.waits_since = now;
+    transfer->sender.paused_at = paused_at;
+    transfer->sender.senders_count = 2;
     while (tn__transfer_hold(transfer) == slot + 1) {
         tn__transfer_heard(transfer, now);
         step();
     }
-    return (now - transfer->sender.waits_since) / TN_SECOND;
+    return now - transfer->sender.waits_since;
 }
 
-static void K9_a_receiver_gets_twice_as_long_after_each_copy_in_vain(void **state)
+/* The other sender may pause for as long. */
+static void K9_pauses_for_a_receiver_are_short_and_take_a_tenth_of_the_time(void **state)
 {
     (void)state;
-    assert_int_equal(hold_log_during_wait(100), 2);
-    assert_int_equal(hold_log_during_wait(200), 4);
-    assert_int_equal(hold_log_during_wait(300), 8);
-    now += 3600 * TN_SECOND;
-    assert_int_equal(hold_log_during_wait(400), 2);
+    tn_time paused_at = 0;
+    tn_time begun_at = now;
+    tn_time sum_ns = 0;
+    uint32_t pauses = 0;
+    for (uint64_t slot = 100; now < begun_at + 200 * TN_SECOND; slot += 100) {
+        tn_time held_ns = hold_log_during_wait(slot, &paused_at);
+        assert_true(held_ns < 2 * TN_SECOND);
+        sum_ns += held_ns;
+        pauses += held_ns >= TN_SECOND;
+        now += 5 * TN_SECOND;
+    }
+    assert_true(2 * sum_ns <= (now - begun_at) / 10);
+    assert_true(pauses >= 2);
+}
+
+static void K9_the_groups_of_a_node_share_one_pause(void **state)
+{
+    (void)state;
+    now += 10 * TN_SECOND;
+    tn_time paused_at = now - 2 * TN_SECOND; /* for another group */
+    assert_true(hold_log_during_wait(100, &paused_at) < TN_SECOND / 2);
+}
+
+static void K9_a_receiver_that_loses_its_file_is_outrun_until_it_has_caught_up(void **state)
+{
+    (void)state;
+    struct tn__transfer *transfer = &members[2].transfer;
+    const struct tn_log_message gone = {.kind = TN_LOG_CHECKPOINT_PIECE, .from = 0};
+    now += 10 * TN_SECOND;
+    save(0, 100, 200 * BLOCK_BYTES, GROUP);
+    begin(2);
+    while (transfer->receiver.kept == 0) {
+        step();
+    }
+    tn__transfer_work(transfer);
+    assert_false(transfer->receiver.is_outrun);
+    tn__transfer_message(transfer, &gone, NULL, 0, now);
+    tn__transfer_caught_up(transfer, now);
+    assert_true(transfer->receiver.is_outrun);
+    tn__transfer_rest(transfer);
+    assert_true(transfer->receiver.is_outrun);
+    tn__transfer_caught_up(transfer, now);
+    assert_false(transfer->receiver.is_outrun);
+}
+
+static void K9_so_is_one_that_needs_another_copy_before_it_has_caught_up(void **state)
+{
+    (void)state;
+    struct tn__transfer *transfer = &members[2].transfer;
+    tn__transfer_begin(transfer, 10, now);
+    tn__transfer_follow(transfer, false, 10, now); /* the others are out of reach for a while */
+    tn__transfer_begin(transfer, 10, now);
+    tn__transfer_follow(transfer, false, 20, now);
+    tn__transfer_caught_up(transfer, now + 10 * TN_SECOND);
+    tn__transfer_begin(transfer, 30, now);
+    assert_false(transfer->receiver.is_outrun);
+    tn__transfer_follow(transfer, false, 40, now);
+    tn__transfer_caught_up(transfer, now + TN_SECOND); /* it can't know that yet */
+    tn__transfer_begin(transfer, 40, now);
+    assert_true(transfer->receiver.is_outrun);
 }
 
 static void K2_a_copy_that_is_not_needed_any_more_is_given_up(void **state)
@@ -659,6 +750,7 @@ int main(void)
         TEST(K2_both_sides_report_size_progress_and_end),
         TEST(K2_both_sides_report_a_copy_that_is_given_up),
         TEST(K2_no_piece_is_sent_twice_over_a_slow_link),
+        TEST(K2_requests_without_an_answer_queue_no_blocks),
         TEST(K2_a_slow_sender_is_left_when_another_could_have_caught_up),
         TEST(K2_a_slow_sender_is_left_for_a_member_that_was_tried),
         TEST(K2_a_slow_sender_is_not_left_for_a_link_that_is_hardly_quicker),
@@ -672,7 +764,10 @@ int main(void)
         TEST(a_head_of_a_later_version_is_no_damaged_piece),
         TEST(K2_a_full_disk_is_tried_again_later),
         TEST(C2_pieces_are_sent_no_faster_than_the_option_allows),
-        TEST(K9_a_receiver_gets_twice_as_long_after_each_copy_in_vain),
+        TEST(K9_pauses_for_a_receiver_are_short_and_take_a_tenth_of_the_time),
+        TEST(K9_the_groups_of_a_node_share_one_pause),
+        TEST(K9_a_receiver_that_loses_its_file_is_outrun_until_it_has_caught_up),
+        TEST(K9_so_is_one_that_needs_another_copy_before_it_has_caught_up),
         TEST(K2_a_copy_that_is_not_needed_any_more_is_given_up),
         TEST(K2_a_copy_that_the_log_has_overtaken_is_never_whole),
     };

@@ -92,31 +92,33 @@ static void F1_chance_failures_and_crashes_over_many_lives_lose_nothing(void **s
     }
 }
 
-/* A greeting can bring such a roster before its level is stored. */
-static void U4_a_roster_is_stored_together_with_its_level(void **state)
+static void a_start_raises_a_lower_level_to_the_floor_once(void **state)
 {
     (void)state;
-    static const struct tn__member_start starts[TN_MEMBERS_MAX];
     struct tn__sim_disk *disk = tn__sim_disk_new(1);
     const struct tn__node_file_options options = options_of(disk);
     struct tn__node_file node_file;
-    struct tn__roster later = members;
-    tn__roster_set_url(&later, 0, "http://a:2379");
     assert_int_equal(tn__node_file_open(&node_file, &options, why, sizeof(why)), TN_OK);
-    assert_int_equal(node_file.record.level, TN_FEATURE_LEVEL_FIRST);
-    assert_int_equal(tn__node_file_write_members(&node_file, &later, starts, 0), TN_OK);
+    assert_int_equal(node_file.record.level, TN_FEATURE_LEVEL_FLOOR);
+    assert_false(node_file.is_raised); /* the directory is new */
     tn__node_file_close(&node_file);
-    assert_int_equal(tn__node_file_open(&node_file, &options, why, sizeof(why)), TN_OK);
-    assert_int_equal(node_file.record.level, TN_FEATURE_MEMBER_ORDERS);
-    assert_string_equal(node_file.record.members.client_urls[0], "http://a:2379");
+    assert_int_equal(tn__node_file_look(&node_file, &options.files, "data", why, sizeof(why)), 0);
+    node_file.record.level = node_file.level_asked = TN_FEATURE_LEVEL_FIRST;
+    assert_int_equal(tn__node_file_recover(&node_file, &members), TN_OK);
     tn__node_file_close(&node_file);
+    for (uint32_t start = 0; start < 2; start++) {
+        assert_int_equal(tn__node_file_open(&node_file, &options, why, sizeof(why)), TN_OK);
+        assert_int_equal(node_file.record.level, TN_FEATURE_LEVEL_FLOOR);
+        assert_int_equal(node_file.is_raised, start == 0);
+        tn__node_file_close(&node_file);
+    }
     tn__sim_disk_free(disk);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(U4_a_roster_is_stored_together_with_its_level),
+        cmocka_unit_test(a_start_raises_a_lower_level_to_the_floor_once),
         cmocka_unit_test(F1_J4_less_after_a_failed_write_and_then_a_crash_contradict_nothing),
         cmocka_unit_test(J4_a_write_for_another_purpose_does_not_take_the_version_back),
         cmocka_unit_test(F1_chance_failures_and_crashes_over_many_lives_lose_nothing),

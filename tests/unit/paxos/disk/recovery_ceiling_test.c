@@ -132,6 +132,9 @@ static void G4_a_new_member_has_the_ceiling_of_its_roster(void **state)
 {
     (void)state;
     struct tn__node_record record = {.ceiling = 5, .members.ceiling = 70};
+    record.members.voter_version = 1; /* F5: that is a founder's date floor */
+    assert_int_equal(tn__stored_ceiling(&record), record.ceiling);
+    record.members.voter_version = 2;
     assert_int_equal(tn__stored_ceiling(&record), 70);
     record.ceiling = 90;
     assert_int_equal(tn__stored_ceiling(&record), 90);

@@ -43,21 +43,11 @@ static void adopt(struct lease_world *world, uint32_t node, uint64_t tag)
     world_submit(world, node, &request);
 }
 
-static void use_tags(struct lease_world *world)
-{
-    for (uint32_t node = OWNER; node <= THIRD; node++) {
-        tn__lease_use_tags(world->nodes[node].lease);
-    }
-}
-
 /* OWNER has had the lock for one second. */
-static struct lease_world *locked(bool uses_tags)
+static struct lease_world *locked(void)
 {
     static const struct tn_lease_table_options table = {.proposer_ns = D_P, .names_max = 64};
     struct lease_world *world = world_new(3, &table, true);
-    if (uses_tags) {
-        use_tags(world);
-    }
     submit(world, OWNER, TN_REQUEST_ACQUIRE, TAG);
     world_run(world, world->now + TN_SECOND);
     assert_true(world_owns(world, OWNER, NAME));
@@ -92,7 +82,6 @@ static tn_time least_time_left(uint64_t tag)
     static const struct tn_lease_table_options table = {
         .proposer_ns = D_P, .renew_ns = D_P / 2, .names_max = 64};
     struct lease_world *world = world_new(3, &table, true);
-    use_tags(world);
     submit(world, OWNER, TN_REQUEST_ACQUIRE, tag);
     tn_time least = D_P;
     for (int second = 0; second < 20; second++) {
@@ -116,7 +105,7 @@ static void H11_a_lock_is_renewed_after_a_third_even_if_its_table_says_later(voi
 static void H12_a_member_adopts_the_lock_of_a_crashed_one(void **state)
 {
     (void)state;
-    struct lease_world *world = locked(true);
+    struct lease_world *world = locked();
     uint64_t token = world_token(world, OWNER, NAME);
     submit(world, ADOPTER, TN_REQUEST_ACQUIRE, NEXT_TAG);
     submit(world, THIRD, TN_REQUEST_ACQUIRE, NEXT_TAG + 1);
@@ -144,7 +133,7 @@ static void H12_a_member_adopts_the_lock_of_a_crashed_one(void **state)
 static void H11_an_adoption_repeats_lost_messages_without_backing_off(void **state)
 {
     (void)state;
-    struct lease_world *world = locked(true);
+    struct lease_world *world = locked();
     world_crash(world, OWNER);
     world->cut = 1U << THIRD;
     adopt(world, ADOPTER, TAG);
@@ -158,7 +147,7 @@ static void H11_an_adoption_repeats_lost_messages_without_backing_off(void **sta
 static void H12_neither_another_lock_nor_a_free_name_is_adopted(void **state)
 {
     (void)state;
-    struct lease_world *world = locked(true);
+    struct lease_world *world = locked();
     assert_gone(world, NEXT_TAG);
     submit(world, ADOPTER, TN_REQUEST_RELEASE, 0);
     submit(world, OWNER, TN_REQUEST_RELEASE, 0);
@@ -174,7 +163,7 @@ static void H12_of_two_adopters_one_keeps_the_lock(void **state)
 {
     (void)state;
     for (uint32_t i = 0; i < 24; i++) {
-        struct lease_world *world = locked(true);
+        struct lease_world *world = locked();
         world_crash(world, OWNER);
         adopt(world, i % 2 == 0 ? ADOPTER : THIRD, TAG);
         deliver(world, i / 2);
@@ -196,7 +185,6 @@ static struct lease_world *with_missed_release(uint32_t former, bool owner_has_d
     if (!owner_has_disk) {
         memset(&world->nodes[OWNER].lease->ceiling, 0, sizeof(world->nodes[OWNER].lease->ceiling));
     }
-    use_tags(world);
     submit(world, former, TN_REQUEST_ACQUIRE, TAG);
     world_run(world, world->now + TN_SECOND);
     world->cut = 1U << THIRD;
@@ -263,7 +251,7 @@ static void H13_a_cancelled_adoption_frees_nothing(void **state)
 {
     (void)state;
     for (uint32_t has_waiter = 0; has_waiter < 2; has_waiter++) {
-        struct lease_world *world = locked(true);
+        struct lease_world *world = locked();
         world_crash(world, OWNER);
         adopt(world, ADOPTER, TAG);
         deliver_until_accept(world);
@@ -280,7 +268,7 @@ static void H13_a_cancelled_adoption_frees_nothing(void **state)
 static void H14_a_displaced_owner_stops_when_it_learns_of_it_and_may_adopt(void **state)
 {
     (void)state;
-    struct lease_world *world = locked(true);
+    struct lease_world *world = locked();
     world->cut = 1U << OWNER;
     adopt(world, ADOPTER, TAG);
     world_run(world, world->now);
@@ -299,7 +287,7 @@ static void H14_a_displaced_owner_stops_when_it_learns_of_it_and_may_adopt(void 
 static void H15_a_renewal_without_the_tag_prevents_adoption(void **state)
 {
     (void)state;
-    struct lease_world *world = locked(true);
+    struct lease_world *world = locked();
     submit(world, OWNER, TN_REQUEST_REOPEN, TAG);
     deliver_until_accept(world);
     submit(world, OWNER, TN_REQUEST_ACQUIRE, 0);
@@ -315,7 +303,7 @@ static void H15_a_renewal_without_the_tag_prevents_adoption(void **state)
 static void H15_an_owner_renews_as_soon_as_its_lease_can_last_long_enough(void **state)
 {
     (void)state;
-    struct lease_world *world = locked(true);
+    struct lease_world *world = locked();
     submit(world, OWNER, TN_REQUEST_ACQUIRE, 0);
     world_run(world, world->now);
     struct tn_request request = request_with(TN_REQUEST_ACQUIRE, 0);
@@ -327,29 +315,12 @@ static void H15_an_owner_renews_as_soon_as_its_lease_can_last_long_enough(void *
     world_free(world);
 }
 
-static void H10_a_lock_gets_its_tag_when_the_level_has_risen(void **state)
-{
-    (void)state;
-    struct lease_world *world = locked(false);
-    assert_int_equal(tn__notice_tag(world_last(world, OWNER, TN_NOTICE_OPENED)), 0);
-    adopt(world, ADOPTER, TAG);
-    assert_int_equal(world->mail_count, 0);
-    assert_int_equal(world_last(world, ADOPTER, TN_NOTICE_FAILED)->reason, TN_REASON_CONFIGURATION);
-    use_tags(world);
-    assert_gone(world, TAG);
-    world_run(world, world->now + D_P / 3);
-    adopt(world, ADOPTER, TAG);
-    world_run(world, world->now);
-    assert_true(world_owns(world, ADOPTER, NAME));
-    world_free(world);
-}
-
 static void H10_the_request_of_a_program_has_no_tag_even_with_junk_in_unused_fields(void **state)
 {
     (void)state;
-    struct lease_world *world = locked(false);
+    struct lease_world *world = locked();
     submit(world, OWNER, TN_REQUEST_RELEASE, 0);
-    world->nodes[THIRD].lease->reads_tags = 0; /* as without a replica */
+    world->nodes[THIRD].lease->uses_tags = 0; /* as without a replica */
     adopt(world, THIRD, TAG);
     world_run(world, world->now);
     assert_true(world_owns(world, THIRD, NAME));
@@ -360,7 +331,7 @@ static void H10_the_request_of_a_program_has_no_tag_even_with_junk_in_unused_fie
 static void H14_a_late_announcement_of_the_former_owner_displaces_no_member(void **state)
 {
     (void)state;
-    struct lease_world *world = locked(true);
+    struct lease_world *world = locked();
     submit(world, OWNER, TN_REQUEST_REOPEN, TAG);
     while (world->mail[0].message.kind != TN_MESSAGE_LEARN || world->mail[0].to != ADOPTER) {
         assert_true(world->mail_count > 0);
@@ -381,7 +352,7 @@ static void H14_a_late_announcement_of_the_former_owner_displaces_no_member(void
 static void H12_an_answer_after_the_deadline_starts_no_second_round(void **state)
 {
     (void)state;
-    struct lease_world *world = locked(true);
+    struct lease_world *world = locked();
     adopt(world, ADOPTER, NEXT_TAG);
     world->now += D_P;
     world_deliver_all(world);
@@ -407,7 +378,6 @@ int main(void)
         cmocka_unit_test(H14_a_displaced_owner_stops_when_it_learns_of_it_and_may_adopt),
         cmocka_unit_test(H15_a_renewal_without_the_tag_prevents_adoption),
         cmocka_unit_test(H15_an_owner_renews_as_soon_as_its_lease_can_last_long_enough),
-        cmocka_unit_test(H10_a_lock_gets_its_tag_when_the_level_has_risen),
         cmocka_unit_test(H10_the_request_of_a_program_has_no_tag_even_with_junk_in_unused_fields),
         cmocka_unit_test(H14_a_late_announcement_of_the_former_owner_displaces_no_member),
     };

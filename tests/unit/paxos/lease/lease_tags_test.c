@@ -70,9 +70,9 @@ static void H12_a_repeated_request_leaves_an_adoption_alone_and_another_tag_ends
 static void H14_only_the_owner_of_a_lock_that_has_not_let_go_is_displaced(void **state)
 {
     (void)state;
-    for (uint32_t i = 0; i < 4; i++) { /* a lock, no lock, a delayed release, no tags in use */
+    for (uint32_t i = 0; i < 3; i++) { /* a lock, no lock, a delayed release */
         struct bench *bench = settled(8, TN_OBSERVE_ONLINE);
-        (i == 3 ? tn__lease_read_tags : tn__lease_use_tags)(bench->lease);
+        tn__lease_use_tags(bench->lease);
         acquire(bench, i == 1 ? 0 : TAG, false);
         grant_attempt(bench);
         assert_int_equal(step_notice(bench, TN_NOTICE_OPENED)->epoch, i % 2 == 0 ? TAG : 1);

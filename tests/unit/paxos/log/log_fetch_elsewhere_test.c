@@ -181,6 +181,32 @@ static void K2_an_answer_that_seems_to_be_under_way_hides_no_checkpoint(void **s
     cluster_free(cluster);
 }
 
+static bool lose_all_answers(struct log_cluster *cluster, uint32_t from, uint32_t to,
+                             const struct tn_log_message *message)
+{
+    bool is_copying = cluster_count(cluster, LAGGARD, TN_LOG_NOTICE_CHECKPOINT_NEEDED) != 0;
+    (void)from;
+    (void)to;
+    return !is_copying || message->kind != TN_LOG_FETCHED;
+}
+
+/* On a slow link the answers wait behind old values for minutes. Heartbeats overtake them. */
+static void K2_a_checkpoint_stays_needed_while_the_leader_is_heard(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = fall_behind(3, 0);
+    cluster->filter = lose_all_answers;
+    cluster_event(cluster, LEADER, TN_LOG_EVENT_RETAIN, 150);
+    cluster_event(cluster, 2, TN_LOG_EVENT_RETAIN, 150);
+    for (uint32_t i = 0; i < 600; i++) { /* a real member has other turns between heartbeats */
+        cluster_run(cluster, cluster->now + TN_SECOND / 10);
+        cluster_event(cluster, LAGGARD, TN_LOG_EVENT_TIMER, 0);
+    }
+    assert_int_equal(log_cluster_status(cluster, LAGGARD).state, TN_LOG_STATE_BEHIND);
+    assert_int_equal(cluster_count(cluster, LAGGARD, TN_LOG_NOTICE_CHECKPOINT_NEEDED), 1);
+    cluster_free(cluster);
+}
+
 static uint32_t fetches_to[TN_LOG_NODES_MAX];
 
 /* Members 2 and 3 are dead. */
@@ -223,6 +249,7 @@ int main(void)
         cmocka_unit_test(K2_a_checkpoint_is_needed_if_the_others_have_dropped_the_slot),
         cmocka_unit_test(C2_an_answer_that_seems_to_be_under_way_hides_no_other_source),
         cmocka_unit_test(K2_an_answer_that_seems_to_be_under_way_hides_no_checkpoint),
+        cmocka_unit_test(K2_a_checkpoint_stays_needed_while_the_leader_is_heard),
         cmocka_unit_test(K2_a_dead_member_is_polled_once_before_a_checkpoint_is_needed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -6,7 +6,6 @@
 
 #include <cmocka.h>
 
-#include "common/node_base/feature_level.h"
 #include "paxos/log/log_leave.h"
 #include "paxos/log/log_progress.h"
 #include "support/log_tap.h"
@@ -84,7 +83,7 @@ static void N10_a_leader_that_closes_gets_no_forward_until_it_sends_a_heartbeat(
     (void)state;
     struct log_cluster *cluster = cluster_led(3, NULL);
     struct log_tap tap = {.from = 1, .to = 1, .loses[1] = KIND(HEARTBEAT)};
-    cluster->level = TN_FEATURE_RECALLS;
+    cluster_use_recalls(cluster);
     tap_begin(cluster, &tap);
     report_left(cluster, 1, 0, TN__LOG_LEFT_CLOSING);
     cluster_propose(cluster, 1, 1);
@@ -104,7 +103,7 @@ static void N4_a_forward_to_a_former_leader_is_lost_when_no_answer_can_come(void
     const tn_time waits[] = {200 * MS, TN_STOP_NS, 0}; /* it is silent, has released, has crashed */
     for (uint32_t i = 0; i < 3; i++) {
         struct log_cluster *cluster = cluster_led(3, NULL);
-        cluster->level = TN_FEATURE_RECALLS;
+        cluster_use_recalls(cluster);
         cluster_crash(cluster, 0);
         cluster_propose(cluster, 1, 1);
         if (waits[i] == 0) {
@@ -335,7 +334,7 @@ static void N9_a_late_answer_to_an_earlier_recall_does_not_release_the_next_forw
     (void)state;
     struct log_cluster *cluster = cluster_led(3, NULL);
     struct log_tap tap = {.from = 1, .to = 1, .loses[0] = KIND(FORWARD) | KIND(RECALL)};
-    cluster->level = TN_FEATURE_RECALLS;
+    cluster_use_recalls(cluster);
     tap_begin(cluster, &tap);
     cluster_propose(cluster, 1, 1);
     cluster_event(cluster, 1, TN_LOG_EVENT_CONNECTED, 2); /* no forward has gone there */
@@ -413,7 +412,7 @@ static void N9_a_forward_to_a_replaced_leader_is_recalled_at_once_unless_it_is_l
     (void)state;
     for (uint32_t is_lost = 0; is_lost <= 1; is_lost++) {
         struct log_cluster *cluster = cluster_led(3, NULL);
-        cluster->level = TN_FEATURE_RECALLS;
+        cluster_use_recalls(cluster);
         cluster_propose(cluster, 1, 1);
         cluster_drop_all(cluster);
         if (is_lost) {

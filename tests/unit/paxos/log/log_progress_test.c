@@ -47,7 +47,7 @@ static void S4_a_leader_waits_for_its_disk_and_then_for_votes(void **state)
     cluster_free(cluster);
 }
 
-static void S4_a_leader_knows_the_voters_whose_disks_are_ahead_of_its_own(void **state)
+static void S4_a_leader_waits_for_its_own_disk_after_the_others_have_synced(void **state)
 {
     (void)state;
     struct log_cluster *cluster =
@@ -55,23 +55,12 @@ static void S4_a_leader_knows_the_voters_whose_disks_are_ahead_of_its_own(void *
     cluster->slow_disks = true;
     cluster_propose(cluster, 0, 1);
     cluster_deliver_all(cluster);
-    assert_int_equal(tn__log_synced_more(LOG(0)), 0);
     for (uint32_t node = 1; node < 4; node++) {
         cluster_write_done(cluster, node);
     }
     cluster_deliver_all(cluster);
     assert_int_equal(cluster->committed, 1);
     assert_waits(0, TN_WAIT_OWN_DISK, 0);
-    assert_int_equal(tn__log_synced_more(LOG(0)), 2 | 4);
-    assert_int_equal(tn__log_synced_more(LOG(1)), 0);
-
-    cluster_event(cluster, 0, TN_LOG_EVENT_CONNECTED, 2); /* it may have found damage meanwhile */
-    assert_int_equal(tn__log_synced_more(LOG(0)), 2);
-    cluster_propose(cluster, 0, 1);
-    cluster_drop_all(cluster);
-    cluster->now += 200 * MS;
-    cluster_fire(cluster, 0); /* the reply of member 1 is overdue */
-    assert_int_equal(tn__log_synced_more(LOG(0)), 0);
     cluster_free(cluster);
 }
 
@@ -90,7 +79,6 @@ static void S4_a_candidate_waits_for_promises(void **state)
     assert_int_equal(log_cluster_status(cluster, 0).state, TN_LOG_STATE_RECOVERING);
     cluster_write_done(cluster, 2);
     cluster_deliver_all(cluster);
-    assert_int_equal(tn__log_synced_more(LOG(0)), 4);
     assert_true(tn__log_is_own_ballot(LOG(0), log_cluster_status(cluster, 2).promise));
     assert_false(tn__log_is_own_ballot(LOG(2), log_cluster_status(cluster, 2).promise));
     cluster_free(cluster);
@@ -247,25 +235,6 @@ static void a_leader_knows_whose_forwards_wait_for_a_slot(void **state)
     cluster_free(cluster);
 }
 
-static void a_member_is_silent_until_it_answers_a_later_heartbeat(void **state)
-{
-    (void)state;
-    struct log_cluster *cluster = cluster_led(3, NULL);
-    tn_time begin = cluster->now;
-    assert_int_equal(tn__log_silent_since(LOG(0), begin - 1), 0);
-    assert_int_equal(tn__log_silent_since(LOG(0), begin), 2 | 4);
-    assert_int_equal(tn__log_silent_since(LOG(1), begin), 0);
-    cluster->cut = 4;
-    cluster_pass(cluster, TN_SECOND);
-    assert_int_equal(tn__log_silent_since(LOG(0), begin), 4);
-    const struct tn_log_message from_the_future = {.kind = TN_LOG_HEARTBEAT_ANSWER,
-                                                   .ballot = cluster_ballot(cluster, 0, 1),
-                                                   .id = cluster->now + 1};
-    cluster_forge(cluster, 2, 0, &from_the_future);
-    assert_int_equal(tn__log_silent_since(LOG(0), begin), 4);
-    cluster_free(cluster);
-}
-
 static void S4_a_member_that_stands_aside_leaves_a_free_group_to_another_leader(void **state)
 {
     (void)state;
@@ -383,7 +352,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(S4_a_leader_waits_for_its_disk_and_then_for_votes),
-        cmocka_unit_test(S4_a_leader_knows_the_voters_whose_disks_are_ahead_of_its_own),
+        cmocka_unit_test(S4_a_leader_waits_for_its_own_disk_after_the_others_have_synced),
         cmocka_unit_test(S4_a_candidate_waits_for_promises),
         cmocka_unit_test(S4_the_owner_of_the_lease_is_a_proposer_and_a_retired_leader_is_none),
         cmocka_unit_test(S4_a_follower_makes_progress_when_its_oldest_forward_is_answered),
@@ -392,7 +361,6 @@ int main(void)
         cmocka_unit_test(a_backlog_is_a_value_that_waits_or_a_slot_of_a_leader_that_is_heard),
         cmocka_unit_test(a_value_is_being_proposed_while_it_waits_or_is_in_flight),
         cmocka_unit_test(a_leader_knows_whose_forwards_wait_for_a_slot),
-        cmocka_unit_test(a_member_is_silent_until_it_answers_a_later_heartbeat),
         cmocka_unit_test(S4_a_member_that_stands_aside_leaves_a_free_group_to_another_leader),
         cmocka_unit_test(the_leader_reports_the_members_that_can_vote),
         cmocka_unit_test(V4_a_member_that_gives_up_its_repair_never_votes_again),

@@ -10,7 +10,6 @@
 
 #include <cmocka.h>
 
-#include "common/node_base/feature_level.h"
 #include "support/log_cluster.h"
 
 /* How rough a schedule is, in a thousandth of steps. */
@@ -241,7 +240,9 @@ static void play(const struct weather *weather, uint64_t seed)
         .mode = weather->mode, .window_slots = weather->window, .retain_slots = weather->retain};
     struct log_cluster *cluster = cluster_new_with_witnesses(weather->nodes, &base, witnesses);
     cluster->twins = seed % 4 == 0;
-    cluster->level = seed % 3 == 0 ? TN_FEATURE_LEVEL_FIRST : TN_FEATURE_RECALLS;
+    if (seed % 3 != 0) {
+        cluster_use_recalls(cluster);
+    }
     uint64_t token = 0;
     cluster->random = seed;
     cluster->slow_disks = true;

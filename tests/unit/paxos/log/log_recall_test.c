@@ -5,7 +5,6 @@
 
 #include <cmocka.h>
 
-#include "common/node_base/feature_level.h"
 #include "paxos/log/log_forward.h"
 #include "paxos/log/log_leave.h"
 #include "support/log_cluster.h"
@@ -14,11 +13,13 @@
 #define MS TN_MILLISECOND
 
 /* Member 0 leads. Its window and its queue have eight places each. */
-static struct log_cluster *led(uint32_t level)
+static struct log_cluster *led(bool recalls)
 {
     struct log_cluster *cluster =
         cluster_new(3, &(struct tn_log_options){.window_slots = 8, .waiting_max = 8});
-    cluster->level = level;
+    if (recalls) {
+        cluster_use_recalls(cluster);
+    }
     cluster_tenure(cluster, 0, 1, FAR);
     cluster_run(cluster, cluster->now + 10 * MS);
     return cluster;
@@ -67,11 +68,11 @@ static void deliver_all_but_forwards_and_refusals(struct log_cluster *cluster)
     }
 }
 
-static void N8_no_forward_overtakes_a_refused_one_at_any_level(void **state)
+static void N8_no_forward_overtakes_a_refused_one_with_or_without_recalls(void **state)
 {
     (void)state;
-    for (uint32_t level = TN_FEATURE_RECALLS - 1; level <= TN_FEATURE_RECALLS; level++) {
-        struct log_cluster *cluster = led(level);
+    for (uint32_t recalls = 0; recalls <= 1; recalls++) {
+        struct log_cluster *cluster = led(recalls);
         fill_window(cluster);
         cluster_propose(cluster, 2, 6);
         cluster_deliver_all(cluster);
@@ -88,7 +89,7 @@ static void N8_no_forward_overtakes_a_refused_one_at_any_level(void **state)
 static void N9_a_dropped_forward_is_sent_again_before_the_later_ones(void **state)
 {
     (void)state;
-    struct log_cluster *cluster = led(TN_FEATURE_RECALLS);
+    struct log_cluster *cluster = led(true);
     cluster_propose(cluster, 1, 2);
     cluster_propose(cluster, 1, 2);
     drop_first(cluster, TN_LOG_FORWARD);
@@ -98,7 +99,7 @@ static void N9_a_dropped_forward_is_sent_again_before_the_later_ones(void **stat
 static void N9_the_last_forwards_are_recalled_after_a_second(void **state)
 {
     (void)state;
-    struct log_cluster *cluster = led(TN_FEATURE_RECALLS);
+    struct log_cluster *cluster = led(true);
     cluster_propose(cluster, 1, 2);
     cluster_propose(cluster, 1, 2);
     cluster_drop_all(cluster);
@@ -108,7 +109,7 @@ static void N9_the_last_forwards_are_recalled_after_a_second(void **state)
 static void N9_a_forward_before_the_connection_is_not_lost(void **state)
 {
     (void)state;
-    struct log_cluster *cluster = led(TN_FEATURE_RECALLS);
+    struct log_cluster *cluster = led(true);
     cluster_propose(cluster, 1, 2);
     drop_first(cluster, TN_LOG_FORWARD);
     log_cluster_connect(cluster, 1, 0);
@@ -118,7 +119,7 @@ static void N9_a_forward_before_the_connection_is_not_lost(void **state)
 static void N9_a_forward_may_wait_long_in_the_queue_of_the_leader(void **state)
 {
     (void)state;
-    struct log_cluster *cluster = led(TN_FEATURE_RECALLS);
+    struct log_cluster *cluster = led(true);
     fill_window(cluster);
     cluster_propose(cluster, 1, 2);
     for (uint32_t i = 0; i < 100; i++) {
@@ -134,7 +135,7 @@ static void N9_a_forward_may_wait_long_in_the_queue_of_the_leader(void **state)
 static void N9_a_forward_whose_answer_is_lost_is_not_sent_again(void **state)
 {
     (void)state;
-    struct log_cluster *cluster = led(TN_FEATURE_RECALLS);
+    struct log_cluster *cluster = led(true);
     cluster_propose(cluster, 1, 1);
     cluster_deliver(cluster, cluster_find(cluster, TN_LOG_FORWARD, 1, 0));
     drop_first(cluster, TN_LOG_ASSIGNED);
@@ -148,7 +149,7 @@ static void N8_later_values_wait_for_a_forward_to_the_former_leader(void **state
 {
     (void)state;
     for (uint32_t successor = 1; successor <= 2; successor++) {
-        struct log_cluster *cluster = led(TN_FEATURE_RECALLS);
+        struct log_cluster *cluster = led(true);
         cluster_propose(cluster, 1, 2);
         drop_first(cluster, TN_LOG_FORWARD);
         cluster_tenure(cluster, 0, 1, 0);
@@ -165,7 +166,7 @@ static void N8_no_value_waits_for_a_leader_that_has_failed(void **state)
 {
     (void)state;
     for (uint32_t successor = 1; successor <= 2; successor++) {
-        struct log_cluster *cluster = led(TN_FEATURE_RECALLS);
+        struct log_cluster *cluster = led(true);
         const struct cluster_node *node = &cluster->nodes[1];
         cluster_propose(cluster, 1, 1);
         drop_first(cluster, TN_LOG_FORWARD);
@@ -182,7 +183,7 @@ static void N8_no_value_waits_for_a_leader_that_has_failed(void **state)
 static void N10_a_drain_commits_the_slots_in_flight_and_returns_the_rest(void **state)
 {
     (void)state;
-    struct log_cluster *cluster = led(TN_FEATURE_RECALLS);
+    struct log_cluster *cluster = led(true);
     fill_window(cluster);
     cluster_propose(cluster, 1, 2);
     cluster_deliver_all(cluster);
@@ -200,7 +201,7 @@ static void N10_a_drain_commits_the_slots_in_flight_and_returns_the_rest(void **
 static void N4_the_log_is_kept_for_the_outcome_of_a_forward_for_a_limited_time(void **state)
 {
     (void)state;
-    struct log_cluster *cluster = led(TN_FEATURE_RECALLS);
+    struct log_cluster *cluster = led(true);
     const struct tn_log *leader = cluster->nodes[0].log;
     cluster_propose(cluster, 1, 1);
     cluster_deliver(cluster, cluster_find(cluster, TN_LOG_FORWARD, 1, 0));
@@ -214,7 +215,7 @@ static void N4_the_log_is_kept_for_the_outcome_of_a_forward_for_a_limited_time(v
 static void N4_a_member_that_is_stuck_does_not_renew_its_hold_on_the_log(void **state)
 {
     (void)state;
-    struct log_cluster *cluster = led(TN_FEATURE_RECALLS - 1);
+    struct log_cluster *cluster = led(false);
     for (uint32_t second = 0; second < 13; second++) {
         cluster->cut = 0;
         cluster_propose(cluster, 1, 1);
@@ -232,7 +233,7 @@ static void N4_a_member_that_is_stuck_does_not_renew_its_hold_on_the_log(void **
 static void N4_no_forward_goes_to_the_former_process_of_a_new_leader(void **state)
 {
     (void)state;
-    struct log_cluster *cluster = led(TN_FEATURE_RECALLS);
+    struct log_cluster *cluster = led(true);
     cluster_crash(cluster, 0);
     cluster_step(cluster, 1, &(struct tn_log_event){.kind = TN_LOG_EVENT_LEFT, .from = 0});
     cluster_propose(cluster, 1, 2);
@@ -246,7 +247,7 @@ static void N4_no_forward_goes_to_the_former_process_of_a_new_leader(void **stat
 static void N8_the_order_of_forwards_holds_after_a_restart_of_their_sender(void **state)
 {
     (void)state;
-    struct log_cluster *cluster = led(TN_FEATURE_RECALLS);
+    struct log_cluster *cluster = led(true);
     cluster_propose(cluster, 1, 5);
     cluster_run(cluster, cluster->now + TN_SECOND);
     cluster_crash(cluster, 1);
@@ -261,7 +262,7 @@ static void N8_the_order_of_forwards_holds_after_a_restart_of_their_sender(void 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(N8_no_forward_overtakes_a_refused_one_at_any_level),
+        cmocka_unit_test(N8_no_forward_overtakes_a_refused_one_with_or_without_recalls),
         cmocka_unit_test(N9_a_dropped_forward_is_sent_again_before_the_later_ones),
         cmocka_unit_test(N9_the_last_forwards_are_recalled_after_a_second),
         cmocka_unit_test(N9_a_forward_before_the_connection_is_not_lost),

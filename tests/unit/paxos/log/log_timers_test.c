@@ -7,7 +7,6 @@
 #include <cmocka.h>
 
 #include "common/node_base/bulk_pings.h"
-#include "common/node_base/feature_level.h"
 #include "paxos/log/log_progress.h"
 #include "paxos/log/log_round_trips.h"
 #include "support/log_tap.h"
@@ -66,7 +65,7 @@ static void a_long_run_is_repeated_only_after_the_pong(void **state)
 }
 
 /* Member 1 forwards a value, which never arrives. */
-static struct log_cluster *forwarding(uint32_t level, uint32_t bytes, struct tn__bulk_pings *pings,
+static struct log_cluster *forwarding(bool recalls, uint32_t bytes, struct tn__bulk_pings *pings,
                                       struct log_tap *tap)
 {
     struct log_cluster *cluster = cluster_led(3, NULL);
@@ -74,7 +73,9 @@ static struct log_cluster *forwarding(uint32_t level, uint32_t bytes, struct tn_
     *tap = (struct log_tap){.from = 1, .to = 1, .loses[0] = KIND(FORWARD) | KIND(RECALL)};
     tn__log_follow_bulk_pings(cluster->nodes[1].log, pings);
     tap_begin(cluster, tap);
-    cluster->level = level;
+    if (recalls) {
+        cluster_use_recalls(cluster);
+    }
     cluster->value_bytes = bytes;
     cluster_propose(cluster, 1, 1);
     return cluster;
@@ -86,14 +87,14 @@ N4_a_short_forward_is_lost_after_four_seconds_and_a_long_one_after_the_pong(void
     (void)state;
     struct tn__bulk_pings pings;
     struct log_tap tap;
-    struct log_cluster *cluster = forwarding(0, TN_SHORT_COPY_BYTES_MAX, &pings, &tap);
+    struct log_cluster *cluster = forwarding(false, TN_SHORT_COPY_BYTES_MAX, &pings, &tap);
     cluster_pass(cluster, 4 * TN_SECOND - 1);
     assert_int_equal(cluster->nodes[1].proposals[1].fate, CLUSTER_ASKED);
     cluster_pass(cluster, 1);
     assert_int_equal(cluster->nodes[1].proposals[1].fate, CLUSTER_LOST);
     cluster_free(cluster);
 
-    cluster = forwarding(0, LONG_BYTES, &pings, &tap);
+    cluster = forwarding(false, LONG_BYTES, &pings, &tap);
     cluster_pass(cluster, 10 * TN_SECOND);
     assert_int_equal(cluster->nodes[1].proposals[1].fate, CLUSTER_ASKED);
     assert_int_equal(tap.count[TN_LOG_RECALL], 0); /* the leader may not know that message */
@@ -108,7 +109,7 @@ static void N9_a_forward_is_recalled_once_a_second_after_the_pong(void **state)
     (void)state;
     struct tn__bulk_pings pings;
     struct log_tap tap;
-    struct log_cluster *cluster = forwarding(TN_FEATURE_RECALLS, 100, &pings, &tap);
+    struct log_cluster *cluster = forwarding(true, 100, &pings, &tap);
     cluster_pass(cluster, 10 * TN_SECOND);
     assert_int_equal(tap.count[TN_LOG_RECALL], 0);
     pong(&pings, 0);

@@ -190,28 +190,6 @@ static void a_refusal_comes_back_printable_and_cut_to_its_limit(void **state)
     assert_int_equal(tn__refusal_read(bytes, &header, &refusal), TN_ERROR_MALFORMED);
 }
 
-/* Release afc5a8d9 reads up to the list of names, and passes over the rest. */
-static void the_second_part_of_the_roster_is_behind_what_the_first_level_reads(void **state)
-{
-    (void)state;
-    uint8_t old_bytes[TN_FRAME_GREETING_BYTES_MAX];
-    uint8_t bytes[TN_FRAME_GREETING_BYTES_MAX];
-    struct tn__frame_header header;
-    struct tn__hello read;
-    struct tn__hello hello = hello_of(1, 3);
-    hello.version_min = hello.version_max = tn__protocol_of_level(TN_FEATURE_LEVEL_FIRST);
-    uint32_t old_length = write_hello(old_bytes, &hello, &header);
-    hello.version_max = TN_PROTOCOL_VERSION_LEVELS;
-    hello.members.pinned = 2;
-    tn__roster_set_url(&hello.members, 1, "http://b:2379");
-    write_hello(bytes, &hello, &header);
-    const uint32_t behind_versions = TN_FRAME_HEADER_BYTES + 2;
-    assert_memory_equal(bytes + behind_versions, old_bytes + behind_versions,
-                        old_length - behind_versions);
-    assert_int_equal(tn__hello_read(bytes, &header, &read), 0);
-    assert_memory_equal(&read.members, &hello.members, sizeof(read.members));
-}
-
 static void a_refusal_may_end_with_the_name_of_the_cluster(void **state)
 {
     (void)state;
@@ -266,36 +244,11 @@ static void a_refusal_carries_a_cause_or_a_name(void **state)
     assert_int_equal(header.length, length);
 }
 
-static void only_former_releases_state_a_cause_in_words(void **state)
-{
-    (void)state;
-    static const struct {
-        const char *text;
-        enum tn__refusal_cause cause;
-        uint32_t first_version; /* that has its code */
-    } rows[] = {
-        {"a is starting, and is no member yet", TN_REFUSAL_STARTING, 8},
-        {"c is full. Free space on that disk, or repair it", TN_REFUSAL_DISK, 8},
-        {"a is restored from a backup, but b runs", TN_REFUSAL_RESTORED, 9},
-        {"two clusters of the same name: a", TN_REFUSAL_TWO_CLUSTERS, 9},
-    };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        uint32_t former = rows[i].first_version - 1;
-        assert_int_equal(tn__refusal_cause_in_words(rows[i].text, former), rows[i].cause);
-        assert_int_equal(tn__refusal_cause_in_words(rows[i].text, 9), TN_REFUSAL_NO_CAUSE);
-        assert_false(tn__refusal_is_known(rows[i].cause, former));
-        assert_true(tn__refusal_is_known(rows[i].cause, rows[i].first_version));
-    }
-    assert_int_equal(tn__refusal_cause_in_words("no", 8), TN_REFUSAL_NO_CAUSE);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_second_part_of_the_roster_is_behind_what_the_first_level_reads),
         cmocka_unit_test(a_hello_comes_back_as_it_went),
         cmocka_unit_test(a_refusal_carries_a_cause_or_a_name),
-        cmocka_unit_test(only_former_releases_state_a_cause_in_words),
         cmocka_unit_test(a_hello_with_a_field_out_of_range_is_not_valid),
         cmocka_unit_test(a_hello_whose_counts_do_not_add_up_is_malformed),
         cmocka_unit_test(a_hello_cut_anywhere_is_malformed),

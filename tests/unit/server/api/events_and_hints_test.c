@@ -192,52 +192,30 @@ static void a_former_leader_logs_how_long_it_is_suspect(void **state)
     assert_non_null(strstr(last_line, "member n1 leads"));
 }
 
-/* Member 2 reports the holder "me" of the name "a", with the token 9. */
-static void write_holder(uint8_t note[NOTE_BYTES])
-{
-    memset(note, 0, NOTE_BYTES);
-    tn__put_u64(note, TN_HINT_HOLDER);
-    tn__put_u64(note + 8, 9);
-    note[37] = 1;
-    note[38] = 2;
-    note[40] = 'a';
-    note[104] = 'm';
-    note[105] = 'e';
-}
-
-static void a_hint_counts_for_its_tenure_and_for_a_while(void **state)
-{
-    (void)state;
-    uint8_t note[NOTE_BYTES];
-    write_holder(note);
-    struct tn_lease_view view = {.name = "a", .name_bytes = 1, .node = 2, .token = 9};
-    assert_null(tn__hints_ask_holder(api, &view, 1)); /* below the feature level it sends nothing */
-    assert_true(tn__hints_take(api, 2, (struct tn__span){note, sizeof(note)}, 1));
-    const struct tn__hint *hint = tn__hints_ask_holder(api, &view, TN_HINT_KEPT_NS);
-    assert_non_null(hint);
-    assert_memory_equal(hint->texts[TN_HINT_LABEL], "me", 2);
-    assert_null(tn__hints_ask_holder(api, &view, TN_HINT_KEPT_NS + 1));
-    view.token = 10;
-    assert_null(tn__hints_ask_holder(api, &view, 1));
-    view.token = 9;
-    view.node = 3;
-    assert_null(tn__hints_ask_holder(api, &view, 1));
-}
-
 static void a_note_that_is_not_valid_is_refused(void **state)
 {
     (void)state;
-    static const uint8_t faults[][2] = {{0, 4}, {36, 1}, {37, 0}, {37, 65}, {38, 65}, {39, 255}};
-    uint8_t note[NOTE_BYTES];
-    for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
-        write_holder(note);
-        note[faults[i][0]] = faults[i][1];
-        assert_false(tn__hints_take(api, 2, (struct tn__span){note, sizeof(note)}, 1));
+    uint8_t note[NOTE_BYTES] = {0};
+    tn__put_u64(note, TN_HINT_KINDS_END);
+    assert_false(tn__hints_take(api, 2, (struct tn__span){note, sizeof(note)}, 1));
+    tn__put_u64(note, TN_HINT_LAG);
+    for (size_t count = 0; count <= sizeof(note); count++) {
+        assert_int_equal(tn__hints_take(api, 2, (struct tn__span){note, count}, 1),
+                         count == sizeof(note));
     }
-    write_holder(note);
-    for (size_t count = 0; count < sizeof(note); count++) {
-        assert_false(tn__hints_take(api, 2, (struct tn__span){note, count}, 1));
+}
+
+/* A member of 0.9.0 asks for holders so until it has stored the floor. */
+static void the_unused_kinds_are_ignored(void **state)
+{
+    (void)state;
+    uint8_t note[NOTE_BYTES] = {0};
+    const struct tn__api_hints before = api->hints;
+    for (uint64_t kind = TN_HINT_LAG + 1; kind < TN_HINT_LONG_NAME; kind++) {
+        tn__put_u64(note, kind);
+        assert_true(tn__hints_take(api, 2, (struct tn__span){note, sizeof(note)}, 1));
     }
+    assert_memory_equal(&api->hints, &before, sizeof(before));
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, make, end)
@@ -251,7 +229,7 @@ int main(void)
         TEST(a_follower_logs_the_first_reason_that_it_has_seen),
         TEST(a_leader_logs_why_its_tenure_ends),
         TEST(a_former_leader_logs_how_long_it_is_suspect),
-        TEST(a_hint_counts_for_its_tenure_and_for_a_while),
+        TEST(the_unused_kinds_are_ignored),
         TEST(a_note_that_is_not_valid_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -84,7 +84,7 @@ static void test_one_is_made_when_it_is_due_and_the_oldest_goes(void **state)
     make_file(folder, "a-20200101T000000Z.backup");
     make_file(folder, "a-20200102T000000Z.backup");
     make_file(folder, "ab-20200101T000000Z.backup"); /* another member's */
-    struct tn__backup_schedule schedule = {0};
+    struct tn__backup_schedule schedule = {.cluster = 0xab};
     tn__backup_schedule_start(&schedule, node, kv, &host);
     const struct timespec pause = {.tv_nsec = 1000000};
     for (uint32_t i = 0; count_files(folder, "a-2020", newest) != 1; i++) {
@@ -95,7 +95,8 @@ static void test_one_is_made_when_it_is_due_and_the_oldest_goes(void **state)
     assert_int_equal(count_files(folder, "a-", newest), 2);
     const struct tn__node_event_ring *ring = &node->events.rings[TN_NODE_EVENT_BACKUP];
     assert_string_equal(ring->events[ring->newest].text, "a scheduled backup is written");
-    assert_true(strcmp(newest, "a-2020") > 0 && strstr(newest, "Z.backup") != NULL);
+    assert_true(strcmp(newest, "a-2020") > 0);
+    assert_true(strstr(newest, "Z-00000000000000ab.backup") != NULL);
     assert_int_equal(count_files(folder, "ab-", newest), 1);
     /* The next one is not due, also after a restart. */
     assert_int_equal(
@@ -109,6 +110,36 @@ static void test_one_is_made_when_it_is_due_and_the_oldest_goes(void **state)
     assert_int_equal(system(command), 0);
     tn__kv_free(kv);
     free(node);
+}
+
+static void test_the_newest_of_each_cluster_stays(void **state)
+{
+    (void)state;
+    enum { UNTAGGED, LOST, OWN };
+    const struct {
+        struct tn__backup_entry entry;
+        bool may_be_deleted;
+    } rows[] = {
+        {{.made_at = 90, .cluster = LOST, .is_ahead = true}, true},
+        {{.made_at = 91, .cluster = LOST, .is_ahead = true}, false},
+        {{.made_at = 92, .cluster = OWN, .is_ahead = true}, true},
+        {{.made_at = 1, .cluster = UNTAGGED}, true},
+        {{.made_at = 2, .cluster = LOST}, true},
+        {{.made_at = 3, .cluster = UNTAGGED}, false},
+        {{.made_at = 4, .cluster = LOST}, false},
+        {{.made_at = 5, .cluster = OWN}, true},
+        {{.made_at = 6, .cluster = OWN}, false},
+    };
+    const size_t count = sizeof(rows) / sizeof(rows[0]);
+    struct tn__backup_entry entries[sizeof(rows) / sizeof(rows[0])];
+    for (size_t i = 0; i < count; i++) {
+        entries[i] = rows[count - 1 - i].entry;
+    }
+    qsort(entries, count, sizeof(entries[0]), tn__backup_entry_compare);
+    for (size_t i = 0; i < count; i++) {
+        assert_int_equal(entries[i].made_at, rows[i].entry.made_at);
+        assert_int_equal(tn__backup_may_delete(entries, count, i, OWN), rows[i].may_be_deleted);
+    }
 }
 
 static void halt(void *context)
@@ -182,6 +213,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_one_is_made_when_it_is_due_and_the_oldest_goes),
+        cmocka_unit_test(test_the_newest_of_each_cluster_stays),
         cmocka_unit_test(test_one_that_a_halt_cancels_counts_as_failed),
         cmocka_unit_test(test_a_segment_that_is_made_during_a_measurement_counts_as_data),
     };

@@ -104,8 +104,14 @@ static void a_site_has_no_local_name(void **state)
     for (size_t i = 0; i < sizeof(sites) / sizeof(sites[0]); i++) {
         assert_false(tn__http_host_is_local(sites[i]));
     }
-    assert_true(tn__http_host_is("DB1.example:2379", "db1.Example"));
-    assert_false(tn__http_host_is("db1.example.org", "db1.example"));
+    const char *own = "db1.Example,unix:///run/a.sock,http://[::1]:1,b.example:1,http://c.example/";
+    assert_true(tn__http_host_is_among("DB1.example:2379", own));
+    assert_true(tn__http_host_is_among("b.example", own));
+    assert_true(tn__http_host_is_among("c.example:80", own));
+    assert_false(tn__http_host_is_among("db1.example.org", own));
+    assert_false(tn__http_host_is_among("1.example", own));
+    assert_false(tn__http_host_is_among("a.sock", own));
+    assert_false(tn__http_host_is_among("b.example", ""));
 }
 
 static void values_are_percent_decoded(void **state)

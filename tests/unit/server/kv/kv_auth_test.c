@@ -357,14 +357,15 @@ static void test_a_recovery_drops_the_secret_only_from_its_level_on(void **state
     (void)state;
     struct stage stage;
     const uint8_t raise = TN_KV_RAISE;
+    const uint8_t none[TN_KV_SECRET_BYTES] = {0};
     stage_open(&stage);
     set_up(&stage);
     stage.level = 4;
     stage_execute(&stage, &raise, 1);
-    assert_true(login_of(&stage).has_secret);
+    assert_memory_not_equal(login_of(&stage).secret, none, sizeof(none));
     stage.level = 5;
     stage_execute(&stage, &raise, 1);
-    assert_false(login_of(&stage).has_secret);
+    assert_memory_equal(login_of(&stage).secret, none, sizeof(none));
     stage_close(&stage);
 }
 

@@ -203,6 +203,7 @@ static void expect_largest(const struct tn__kv_client *client, struct tn__span p
     const struct tn__etcd_sizes_response response = sizes(
         client, (struct tn__etcd_sizes_request){.prefix = prefix, .limit = limit, .by_size = true});
     uint64_t before = UINT64_MAX;
+    assert_true(response.entries.count <= (size_t)limit * TN_KV_SIZES_DEPTH_MAX);
     assert_int_equal(response.entries.count > 0, response.total->total_bytes > 0);
     assert_true(client == &reader ? response.is_partial || prefix.count > 0 : !response.is_partial);
     for (size_t i = 0; i < response.entries.count; i++) {
@@ -246,6 +247,49 @@ static void sizes_are_exact_through_compactions_and_checkpoints(void **state)
             expect_largest(i % 2 == round % 2 ? &reader : &root, prefix);
         }
     }
+}
+
+static void put_bytes(const char *format, uint32_t number, size_t bytes)
+{
+    static char value[100000];
+    char name[32];
+    (void)snprintf(name, sizeof(name), format, number);
+    memset(value, 'v', bytes);
+    value[bytes] = 0;
+    (void)put(&stage, name, value);
+}
+
+static bool lists(const char *path)
+{
+    const struct tn__etcd_sizes_response response =
+        sizes(&root, (struct tn__etcd_sizes_request){.limit = 50, .by_size = true});
+    bool is_listed = false;
+    for (size_t i = 0; i < response.entries.count; i++) {
+        is_listed = is_listed || is_text(response.entries.at[i].path, path);
+    }
+    return is_listed;
+}
+
+static void a_subfolder_below_its_share_is_listed_if_a_smaller_entry_is(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < 200; i++) {
+        put_bytes("app/large/%u", i, 50000);
+    }
+    for (uint32_t i = 0; i < 2; i++) {
+        put_bytes("app/medium/%u", i, 43000);
+        put_bytes("tiny/%u", i, 30);
+    }
+    assert_true(lists("tiny/") && lists("app/medium/") && !lists("app/large/0"));
+}
+
+static void of_many_small_entries_the_largest_are_listed(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < 200; i++) {
+        put_bytes("%03u", i, i == 0 ? 200 : i == 77 ? 87000 : 50000);
+    }
+    assert_true(lists("077") && !lists("000"));
 }
 
 static void a_range_and_another_delimiter_are_obeyed(void **state)
@@ -343,6 +387,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         STAGED(sizes_are_exact_through_compactions_and_checkpoints),
+        STAGED(a_subfolder_below_its_share_is_listed_if_a_smaller_entry_is),
+        STAGED(of_many_small_entries_the_largest_are_listed),
         STAGED(a_range_and_another_delimiter_are_obeyed),
         STAGED(a_client_without_a_login_gets_nothing),
         STAGED(a_search_finds_each_key_once_in_bounded_steps),

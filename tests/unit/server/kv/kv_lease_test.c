@@ -185,65 +185,6 @@ static void test_many_leases_end_in_parts(void **state)
     stage_close(&stage);
 }
 
-/* A client that renews at `now` is told the TTL, with or without a command. The member that leads
- * executes each command at once, or later. It never ends the lease before the client expects it. */
-static void test_a_lease_renewed_again_without_a_command_lasts_as_long(void **state)
-{
-    (void)state;
-    struct stage member;
-    struct stage leader;
-    stage_open(&member);
-    stage_open(&leader);
-    struct tn__etcd_lease_keep_alive_request lease = {7};
-    const struct tn__kv_renewals leases = {{&lease, 1}};
-    struct tn__etcd_lease_keep_alive_response renewed;
-    tn_time due;
-    uint64_t random = 1;
-    uint32_t commands = 0;
-    grant(&member, 7, 3);
-    grant(&leader, 7, 3);
-    assert_false(tn__kv_renew_again(member.kv, &leases, &renewed)); /* nothing was proposed here */
-    for (uint32_t i = 0; i < 1000; i++) {
-        if (!tn__kv_renew_again(member.kv, &leases, &renewed)) {
-            tn_time asked_at = member.now;
-            assert_int_equal(renew(&leader, 7), 3);
-            member.now += tn__random_below(&random, 100) * TN_MILLISECOND;
-            assert_int_equal(renew(&member, 7), 3);
-            tn__kv_note_renewal(member.kv, 7, asked_at);
-            commands += 1;
-        }
-        leader.now = member.now + 3 * TN_SECOND - 1;
-        assert_int_equal(expired(&leader, 9, &due), 0);
-        leader.now = member.now += tn__random_below(&random, 50) * TN_MILLISECOND;
-    }
-    assert_in_range(commands, 50, 200);
-    stage_close(&member);
-    stage_close(&leader);
-}
-
-static void test_a_lease_that_is_gone_is_not_renewed_again(void **state)
-{
-    (void)state;
-    struct stage stage;
-    stage_open(&stage);
-    struct tn__etcd_lease_keep_alive_request lease = {7};
-    const struct tn__kv_renewals leases = {{&lease, 1}};
-    struct tn__etcd_lease_keep_alive_response renewed;
-    struct tn__etcd_lease_revoke_request revoke = {7};
-    struct tn__etcd_lease_revoke_response revoked;
-    grant(&stage, 7, 3);
-    assert_int_equal(renew(&stage, 7), 3);
-    tn__kv_note_renewal(stage.kv, 7, stage.now);
-    assert_true(tn__kv_renew_again(stage.kv, &leases, &renewed));
-    assert_int_equal(renewed.ttl, 3);
-    assert_int_equal(stage_run(&stage, TN_KV_LEASE_REVOKE, &revoke, &revoked), NONE);
-    assert_false(tn__kv_renew_again(stage.kv, &leases, &renewed));
-    tn__kv_note_renewal(stage.kv, 7, stage.now); /* its answer comes late */
-    grant(&stage, 7, 3);
-    assert_false(tn__kv_renew_again(stage.kv, &leases, &renewed));
-    stage_close(&stage);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -253,8 +194,6 @@ int main(void)
         cmocka_unit_test(test_a_lease_ends_only_if_it_was_not_renewed_since),
         cmocka_unit_test(test_an_old_expiry_spares_a_new_lease_of_the_same_id),
         cmocka_unit_test(test_many_leases_end_in_parts),
-        cmocka_unit_test(test_a_lease_renewed_again_without_a_command_lasts_as_long),
-        cmocka_unit_test(test_a_lease_that_is_gone_is_not_renewed_again),
     };
     return cmocka_run_group_tests(tests, NULL, no_block_is_lost);
 }

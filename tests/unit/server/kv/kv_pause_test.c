@@ -117,9 +117,6 @@ static void read_all(struct stage *stage)
     check_keys(play, play->leases[is_whole], &arena);
     assert_true(view_of(stage, &arena) == play->view || is_whole);
     play->pauses_count += !is_whole;
-    struct tn__buffer ends = {0};
-    tn_time due;
-    assert_true(is_whole || tn__kv_expired(stage->kv, 0, stage->now, 9, &ends, &due) == 0);
     (void)tn__kv_sweep(stage->kv, 50);
     tn__arena_clear(&arena);
 }

@@ -13,6 +13,7 @@
 #include "paxos/lease/lease_intervals.h"
 #include "paxos/lease/lease_view.h"
 #include "server/locks/lease_forward_internal.h"
+#include "server/locks/lock_service.h"
 
 enum { SELF = 1, OTHER = 2, WITNESS = 3, REMOVED = 4, SUCCESSOR = 5, NEW = 6, RUN = 7 };
 enum { ENTRIES = 4, NO_OUTCOME = 255 };
@@ -92,6 +93,18 @@ static enum tn__client_verdict admit(void *context, const struct tn__forward_req
     return stage.admission;
 }
 
+static void operate(void *context, const struct tn__forward_request *request,
+                    struct tn__forward_reply *reply)
+{
+    (void)context, (void)request;
+    reply->verdict = TN__CLIENT_OK;
+}
+
+static void reveal_name(void *context, tn_node_id to, struct tn__span name)
+{
+    (void)context, (void)to, (void)name;
+}
+
 static void *zeroed(size_t bytes)
 {
     return memset(aligned_alloc(64, bytes), 0, bytes);
@@ -113,7 +126,7 @@ static int set_up(void **state)
                                        .last_id = SUCCESSOR,
                                        .version = 9,
                                        .witnesses = 1U << 2};
-    stage.cluster = (struct tn__forward_cluster){&stage.roster, 0xf, TN_FEATURE_FORWARDING, 0};
+    stage.cluster = (struct tn__forward_cluster){.roster = &stage.roster, .connected = 0xf};
     stage.clients = tn__lease_clients_init(zeroed(tn__lease_clients_size(&clients)), &clients);
     struct tn_lease_options leases = {.members = {SELF},
                                       .members_count = 1,
@@ -130,6 +143,8 @@ static int set_up(void **state)
                                                          .report = report,
                                                          .finish = finish,
                                                          .keys = get_keys,
+                                                         .operate = operate,
+                                                         .reveal_name = reveal_name,
                                                          .admit = admit},
                                                 .clients = stage.clients,
                                                 .leases = stage.leases,
@@ -215,9 +230,6 @@ static void C13_only_a_fact_gives_no_holding(void **state)
     assert_int_equal(renew(id_of(REMOVED, RUN)), TN__CLIENT_NO_HOLDING);
     assert_int_equal(renew(id_of(WITNESS, RUN)), TN__CLIENT_NO_HOLDING);
     assert_int_equal(renew(id_of(NEW, RUN)), TN__CLIENT_UNREACHABLE);
-    stage.cluster.level--;
-    assert_int_equal(renew(id_of(OTHER, RUN)), TN__CLIENT_UNREACHABLE);
-    stage.cluster.level++;
     stage.cluster.connected = 1;
     assert_int_equal(renew(id_of(OTHER, RUN)), TN__CLIENT_UNREACHABLE);
     assert_int_equal(stage.sent_count, 0);
@@ -404,6 +416,81 @@ static void C15_a_refused_try_waits_for_no_silent_member_once_the_name_is_here(v
     assert_int_equal(stage.sent_count, 4);
 }
 
+/* A client gets the name, with the token 0. */
+static struct tn__lock_id grant_name(tn_time now)
+{
+    struct tn__client_place place;
+    struct tn__client_answer refused;
+    struct tn__lease_clients_output output;
+    const struct tn__client_acquire acquire = {.now = now,
+                                               .secret = {now, now},
+                                               .name = "name",
+                                               .name_bytes = 4,
+                                               .label = "",
+                                               .address = "",
+                                               .client_name = ""};
+    const struct tn_notice opened = {
+        .kind = TN_NOTICE_OPENED, .name_bytes = 4, .name = "name", .deadline = now + 8 * TN_SECOND};
+    assert_int_equal(tn__lease_clients_acquire(stage.clients, &acquire, &place, &refused, &output),
+                     TN__CLIENT_OK);
+    tn__lease_clients_notice(stage.clients, &opened, now, &output);
+    assert_int_equal(output.answers[0].kind, TN__CLIENT_GRANTED);
+    return place.lock;
+}
+
+/* This member's reply to a request of OTHER about the name. */
+static struct tn__forward_reply ask_about_name(uint8_t operation, struct tn__lock_id lock)
+{
+    const struct tn__forward_request request = {.operation = operation,
+                                                .lock = lock,
+                                                .name = tn__span_of("name"),
+                                                .identity.client = tn__span_of("ann")};
+    struct tn__forward_reply reply;
+    assert_true(receive(OTHER, &request));
+    assert_true(tn__forward_reply_read(stage.note, &reply));
+    return reply;
+}
+
+static void C16_without_tokens_a_late_end_spares_the_next_holder(void **state)
+{
+    (void)state;
+    struct tn__lease_clients_output output;
+    own_name();
+    struct tn__lock_id first = grant_name(START - 1);
+    const struct tn__forward_reply who = ask_about_name(TN_FORWARD_WHO, (struct tn__lock_id){0});
+    assert_true(who.is_held && who.version == 0);
+    assert_int_equal(ask_about_name(TN_FORWARD_END, who.lock).verdict, TN__CLIENT_OK);
+    assert_int_equal(tn__lease_clients_release(stage.clients, first, 0, START, &output),
+                     TN__CLIENT_OK);
+    (void)grant_name(START);
+    assert_int_equal(ask_about_name(TN_FORWARD_END, who.lock).verdict, TN__CLIENT_CHANGED);
+}
+
+static void C16_an_end_names_what_the_owner_has_reported(void **state)
+{
+    (void)state;
+    uint8_t bytes[TN_FORWARD_NOTE_BYTES_MAX];
+    struct tn__forward_request request = {.operation = TN_FORWARD_END, .name = tn__span_of("name")};
+    struct tn__forward_reply who;
+    tn__forward_submit(stage.forward, &request, &(struct tn__forward_caller){0}, START);
+    assert_true(tn__forward_reply_read(reply_with(bytes, TN__CLIENT_OK), &who));
+    who.name = request.name;
+    who.is_owner = true;
+    who.lock = (struct tn__lock_id){42, 1};
+    assert_true(
+        tn__forward_receive(stage.forward, OTHER, tn__forward_reply_write(bytes, &who), START));
+    assert_true(tn__forward_request_read(stage.note, &request));
+    assert_true(request.operation == TN_FORWARD_END && tn__lock_equal(request.lock, who.lock));
+}
+
+static void H14_without_tokens_the_report_with_the_later_lease_counts(void **state)
+{
+    (void)state;
+    const struct tn__forward_reply report = {.is_owner = true, .valid_ns = 2 * TN_SECOND};
+    assert_true(tn__lock_report_wins(&report, false, 0, TN_SECOND));
+    assert_false(tn__lock_report_wins(&report, false, 0, 3 * TN_SECOND));
+}
+
 static void C18_a_member_behind_a_relay_is_asked(void **state)
 {
     (void)state;
@@ -532,6 +619,9 @@ int main(void)
         TEST(a_distant_member_gets_four_round_trips_to_reply),
         TEST(C15_all_members_are_asked_again_while_one_is_silent),
         TEST(C15_a_refused_try_waits_for_no_silent_member_once_the_name_is_here),
+        TEST(C16_without_tokens_a_late_end_spares_the_next_holder),
+        TEST(C16_an_end_names_what_the_owner_has_reported),
+        TEST(H14_without_tokens_the_report_with_the_later_lease_counts),
         TEST(C18_a_member_behind_a_relay_is_asked),
         TEST(a_full_table_refuses),
         TEST(C17_the_owner_applies_its_rules_and_ignores_a_witness),

@@ -252,7 +252,6 @@ static void execute_next(struct member *member)
     bool is_void = entry->leader_version != 0 && entry->leader_version != member->record;
     if (entry->level > status->level) {
         status->level = entry->level;
-        status->level_slot = status->executed;
     }
     if (entry->voters != 0) {
         status->voters.changes += (uint16_t)__builtin_popcount(member->voters ^ entry->voters);
@@ -481,7 +480,8 @@ static inline void restart(uint32_t at)
     settle();
 }
 
-/* Set up voters A (the leader), B and C, and learners D and E. LEASE is granted. */
+/* Set up voters A (the leader), B and C, and learners D and E. LEASE is granted. The log has
+ * `level` until then, and the next entry raises it. */
 static int begin_at_level(uint32_t level)
 {
     memset(&world, 0, sizeof(world));
@@ -498,6 +498,7 @@ static int begin_at_level(uint32_t level)
     lead(A);
     pass(1);
     grant_lease();
+    world.level = TN_FEATURE_LEVEL;
     return 0;
 }
 

@@ -2,6 +2,8 @@
  * (renewals.md). For each test, a patch tests/faults/renewals-*.patch removes its clause. */
 #include "renewals_stage.h"
 
+#include "server/kv/kv_internal.h"
+
 #include "common/node_base/feature_level.h"
 
 #define HALF (TTL / 2)
@@ -211,17 +213,16 @@ static void bytes_that_are_no_note_are_refused(void **state)
 
 /* ---- The feature level ----------------------------------------------------------------------- */
 
-static void the_level_rises_and_prolongs_nothing(void **state)
+/* A leader of 0.9.0 would answer no renewal before that. */
+static void an_idle_log_with_leases_rises_and_prolongs_nothing(void **state)
 {
     (void)state;
     pass(HALF);
+    assert_int_equal(a->status.level, TN_FEATURE_LEVEL);
     uint64_t committed = world.committed;
     renew(B);
-    assert_true(world.committed > committed);
     pass(HALF);
-    world.level = TN_FEATURE_HELD_RENEWALS;
-    commit(TN_KV_PUT, &(struct tn__etcd_put_request){.key = text("k")});
-    pass(1);
+    assert_int_equal(world.committed, committed);
     lead(C);
     expect_end_in_time();
 }
@@ -229,26 +230,11 @@ static void the_level_rises_and_prolongs_nothing(void **state)
 static void an_end_of_the_former_level_is_void(void **state)
 {
     (void)state;
-    propose_end();
-    struct entry end = lose_sight_of_end();
-    world.level = TN_FEATURE_HELD_RENEWALS;
-    commit(TN_KV_PUT, &(struct tn__etcd_put_request){.key = text("k")});
+    struct tn__kv_expiry expiry = {LEASE, 1};
     renew(A);
-    append(end);
-    world.disks_hang = false;
+    commit(TN_KV_LEASE_EXPIRE, &(struct tn__kv_expiries){{&expiry, 1}});
+    assert_true(has_lease(A));
     expect_end_in_time();
-}
-
-static void below_the_level_renewals_share_a_command(void **state)
-{
-    (void)state;
-    struct client client;
-    uint64_t before = world.committed;
-    ask_for(&client, B, "lease/keepalive", LEASE, 100);
-    assert_int_equal(client.answers_count, 100);
-    leave(&client);
-    renew(B);                                      /* within the grace time: no command */
-    assert_int_equal(world.committed, before + 2); /* one registers the member's once-only id */
 }
 
 static void a_renewal_in_the_log_takes_the_mark_away(void **state)
@@ -625,7 +611,7 @@ static void Y9_two_changes_of_the_voters_make_unsure(void **state)
 static int begin(void **state)
 {
     (void)state;
-    return begin_at_level(TN_FEATURE_HELD_RENEWALS);
+    return begin_at_level(TN_FEATURE_LEVEL);
 }
 
 static int begin_before(void **state)
@@ -651,8 +637,7 @@ int main(void)
         STORY(a_lease_that_is_about_to_end_holds_no_other_back),
         STORY(a_member_answers_when_it_is_sure_or_soon),
         STORY(bytes_that_are_no_note_are_refused),
-        UPGRADE(the_level_rises_and_prolongs_nothing),
-        UPGRADE(below_the_level_renewals_share_a_command),
+        UPGRADE(an_idle_log_with_leases_rises_and_prolongs_nothing),
         UPGRADE(an_end_of_the_former_level_is_void),
         STORY(a_renewal_in_the_log_takes_the_mark_away),
         STORY(Y1_an_owner_does_not_lead_before_its_record),

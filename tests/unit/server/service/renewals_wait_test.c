@@ -324,6 +324,39 @@ static void Y13_a_long_pause_of_the_leader_does_not_count(void **state)
     expect_end_in_time();
 }
 
+/* The leader's first age query is under way, and does not cover a lease of its own term. */
+static void pause_during_the_first_age_query(void)
+{
+    isolate(A, CUT);
+    lead(A);
+    grant_lease();
+    world.now += 2 * TN_SECOND;
+    world.promised_until += 2 * TN_SECOND;
+    for (uint32_t i = A; i < MEMBERS; i++) {
+        world.members[i].stage.now += 2 * TN_SECOND;
+    }
+    settle();
+    isolate(A, OPEN);
+    expect_end_in_time();
+}
+
+static void Y13_nor_does_a_pause_during_its_age_query(void **state)
+{
+    (void)state;
+    revoke_lease();
+    commit(TN_KV_LEASE_GRANT, &(struct tn__etcd_lease_grant_request){.id = LEASE + 1, .ttl = TTL});
+    pause_during_the_first_age_query();
+}
+
+static void Y13_nor_one_of_a_leader_that_has_restarted(void **state)
+{
+    (void)state;
+    revoke_lease();
+    commit(TN_KV_LEASE_GRANT, &(struct tn__etcd_lease_grant_request){.id = LEASE + 1, .ttl = TTL});
+    restart(A);
+    pause_during_the_first_age_query();
+}
+
 /* B has the leader's lease, but its record is not committed, so it takes no renewal. Its store has
  * no lease at first, so its age query needs no reply. */
 static void Y13_an_outage_lasts_until_the_owner_is_ready(void **state)
@@ -420,7 +453,7 @@ static void Y13_the_outage_of_a_restarted_member_dates_from_its_age_query(void *
 static int begin(void **state)
 {
     (void)state;
-    return begin_at_level(TN_FEATURE_HELD_RENEWALS);
+    return begin_at_level(TN_FEATURE_LEVEL);
 }
 
 #define STORY(test) cmocka_unit_test_setup_teardown(test, begin, end_stage)
@@ -444,6 +477,8 @@ int main(void)
         STORY(Y13_the_leader_after_next_knows_that_too),
         STORY(Y13_a_member_that_was_paused_has_seen_no_leader),
         STORY(Y13_a_long_pause_of_the_leader_does_not_count),
+        STORY(Y13_nor_does_a_pause_during_its_age_query),
+        STORY(Y13_nor_one_of_a_leader_that_has_restarted),
         STORY(Y13_an_outage_lasts_until_the_owner_is_ready),
         STORY(Y13_a_member_without_leases_waits_for_the_leader),
         STORY(Y13_a_query_without_an_answer_ends_no_outage),

@@ -20,7 +20,6 @@ static void begin_write(struct client *client)
     static const struct tn__etcd_put_request request = {.key = {(const uint8_t *)"k", 1}};
     static const uint8_t secret[TN_KV_SECRET_BYTES] = {1};
     bool is_missing;
-    world.stage.level = TN_FEATURE_CERTIFICATES;
     as_root(TN_KV_USER_ADD, &(struct tn__etcd_user_add_request){.name = text("root")});
     as_root(TN_KV_USER_GRANT_ROLE,
             &(struct tn__etcd_user_grant_role_request){text("root"), text("root")});

@@ -67,7 +67,6 @@ static int begin_group(void **state)
     tn__once_init(&group.once, &memory, IDS_MAX, 1U << 20);
     world.service.options.host = &group.host;
     world.service.options.audits_all = true;
-    world.view.level = world.stage.level = TN_FEATURE_LEVEL;
     return 0;
 }
 
@@ -286,20 +285,6 @@ static void O1_a_member_that_lags_gives_an_anonymous_client_no_session(void **st
     enable_users();
     (void)settle();
     expect_refusal(&client, TN_ETCD_ERROR_USER_EMPTY);
-}
-
-static void O1_below_level_6_both_routes_are_unimplemented(void **state)
-{
-    (void)state;
-    struct client opening;
-    struct client txn;
-    world.view.level = TN_FEATURE_TAGGED_IDS - 1;
-    send(&opening, "session/open", NULL);
-    send_op(&txn, &(struct session){{1}}, 1, &put_op);
-    assert_true(world.ask == NULL && opening.call.code == 12 && txn.call.code == 12);
-    assert_string_equal(opening.refusal, "a session needs feature level 6: upgrade all members");
-    leave(&opening);
-    leave(&txn);
 }
 
 static void O1_a_member_that_refuses_writes_opens_nothing(void **state)
@@ -638,7 +623,6 @@ int main(void)
         STORY(O1_each_opening_registers_a_new_id_in_one_slot),
         STORY(O1_an_opening_needs_a_user_of_the_latest_state),
         STORY(O1_a_member_that_lags_gives_an_anonymous_client_no_session),
-        STORY(O1_below_level_6_both_routes_are_unimplemented),
         STORY(O1_a_member_that_refuses_writes_opens_nothing),
         STORY(O1_an_opening_without_a_leader_has_no_unknown_outcome),
         STORY(O1_an_opening_outlives_its_client),

@@ -109,8 +109,6 @@ static void host_cancel(void *context, struct tn__etcd_ask *ask)
     world.is_cancelled = true;
 }
 
-/* The store has feature level 1, where renewals go through the log. renewals_test.c covers the
- * later level. */
 static tn_node_id host_owner(void *context)
 {
     (void)context;
@@ -131,7 +129,11 @@ static void host_view(void *context, struct tn__group_view *view)
     view->steps = world.stage.steps;
     view->standing.run = 1;
     view->standing.self = SELF;
-    view->standing.level = 1;
+    view->standing.level = TN_FEATURE_LEVEL;
+    view->standing.tenure = 1;
+    view->standing.voters = (struct tn__standing_voters){.count = 1, .ids = {SELF}};
+    /* This keeps a follower from reading for an age query. renewals_test.c has whole clusters. */
+    view->standing.is_loading = world.leader != SELF;
     view->standing.version = world.leader == SELF ? view->term : 0;
 }
 
@@ -216,8 +218,12 @@ static inline void pass(tn_time span)
     tn_time end = world.stage.now + span;
     for (tn_time due; (due = tn__service_deadline(&world.service)) <= end;) {
         world.stage.now = due > world.stage.now ? due : world.stage.now;
-        tn__service_timer(&world.service, world.stage.now);
-        tn__service_check(&world.service);
+        /* The begin and the end of a leader's age query each set the timer to the present. */
+        for (uint32_t i = 0; i < 3 && tn__service_deadline(&world.service) <= world.stage.now;
+             i++) {
+            tn__service_timer(&world.service, world.stage.now);
+            tn__service_check(&world.service);
+        }
         assert_true(tn__service_deadline(&world.service) > world.stage.now);
     }
     world.stage.now = end;
@@ -270,7 +276,6 @@ static inline int begin_closed(void **state)
     (void)state;
     memset(&world, 0, sizeof(world));
     stage_open(&world.stage);
-    world.stage.level = 1;
     world.kv_host = (struct tn__kv_host){
         .context = &world.stage, .now = stage_now, .memory = &memory, .txn_ops_max = 128};
     world.quota = tn__kv_quota_of(1ULL << 30, 0, 0);

@@ -300,6 +300,7 @@ static void the_keys_of_a_lease_are_those_of_one_revision(void **state)
     struct client client;
     grant(&world.stage, 5, 60);
     put_keys(5);
+    pass(0); /* the leader's age query */
     call(&client, "lease/timetolive", &(struct tn__etcd_lease_time_to_live_request){5, true});
     assert_true(take_steps(&client, change_keys) >= KEYS / 1000);
     struct tn__etcd_lease_time_to_live_response response = {0};

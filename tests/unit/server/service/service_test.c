@@ -155,6 +155,8 @@ static void only_the_leader_ends_a_lease_and_never_early(void **state)
     assert_null(world.ask);
     world.leader = SELF;
     pass(TN_SECOND / 4);
+    assert_null(world.ask); /* Y10: a new leader waits for queued renewals */
+    pass(TN_SECOND / 4);
     end_attempt(TN_ERROR_UNKNOWN); /* the next check finds the expired lease again */
     pass(TN_SECOND / 4);
     assert_int_equal(revision_of(&world.stage), 2);
@@ -168,8 +170,9 @@ static void the_timer_does_not_wait_for_a_busy_store(void **state)
 {
     (void)state;
     put_mortal_key();
+    pass(2 * TN_SECOND); /* Y12: the leader confirms its majority when the TTL ends */
     world.is_busy = true;
-    pass(3 * TN_SECOND);
+    pass(TN_SECOND / 2);
     assert_null(world.ask);
     world.is_busy = false;
     pass(TN_MILLISECOND);
@@ -218,17 +221,12 @@ static void a_watcher_gets_a_put_and_the_end_of_its_lease(void **state)
     leave(&client);
 }
 
-static void an_import_waits_for_the_feature_level_and_keeps_the_quota(void **state)
+static void an_import_keeps_the_quota(void **state)
 {
     (void)state;
     static const uint8_t bytes[2000];
     const struct tn__kv_import part = {.bytes = {bytes, sizeof(bytes)}};
     struct client client;
-    world.view.level = TN_FEATURE_SNAPSHOTS - 1;
-    call(&client, "maintenance/import", &part);
-    assert_non_null(strstr(client.refusal, "upgrade all members"));
-    leave(&client);
-    world.view.level = TN_FEATURE_SNAPSHOTS;
     world.quota = tn__kv_quota_of(1ULL << 30, 0, sizeof(bytes) - 1);
     call(&client, "maintenance/import", &part);
     expect_refusal(&client, TN_ETCD_ERROR_NO_SPACE);
@@ -248,7 +246,7 @@ int main(void)
         OPEN(only_the_leader_ends_a_lease_and_never_early),
         OPEN(the_timer_does_not_wait_for_a_busy_store),
         OPEN(compacted_history_is_freed_in_steps),
-        OPEN(an_import_waits_for_the_feature_level_and_keeps_the_quota),
+        OPEN(an_import_keeps_the_quota),
         OPEN(a_watcher_gets_a_put_and_the_end_of_its_lease),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

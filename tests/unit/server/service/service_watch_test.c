@@ -54,6 +54,34 @@ static void compact_all(void)
     sweep(&world.stage);
 }
 
+static void note_finish(struct tn__etcd_call *call)
+{
+    client_of(call)->made_count++;
+}
+
+static void only_a_stream_with_once_ends_after_its_first_events(void **state)
+{
+    (void)state;
+    struct tn__etcd_form finishing = form;
+    struct client clients[2];
+    finishing.finish = note_finish;
+    for (uint32_t once = 0; once < 2; once++) {
+        struct client *client = &clients[once];
+        WATCH(client, .key = text("k"), .once = once);
+        client->call.form = &finishing;
+        put_often("other", 1);
+        tell_change();
+        ask_progress(client);
+        take_turns(client);
+        assert_int_equal(client->made_count, 0);
+        put_often("k", 1);
+        tell_change();
+        take_turns(client);
+        assert_true(client->puts_count == 1 && client->made_count == once);
+        leave(client);
+    }
+}
+
 /* ---- The index ------------------------------------------------------------------------------- */
 
 static void the_index_finds_what_a_walk_finds(void **state)
@@ -695,6 +723,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_index_finds_what_a_walk_finds),
+        OPEN(only_a_stream_with_once_ends_after_its_first_events),
         OPEN(a_compaction_cancels_no_watcher_that_keeps_up),
         OPEN(a_compaction_cancels_a_watcher_that_leaves_its_events),
         OPEN(a_checkpoint_cancels_only_if_it_lacks_changes),

@@ -53,7 +53,7 @@ function talkersTable(title, talkers, by, most) {
     return table([[title], ...MEASURES.map(
         ([measure, name]) =>
             [name, measure === "events" && by !== measure ? "number wide" : "number"])],
-    rows, "There was no request.");
+    rows, `There was no request${readsAllKeys() ? "" : " for keys that you may read"}.`);
 }
 
 /** @param {Json} request */
@@ -81,7 +81,8 @@ function slowRow(request) {
 /** @param {Json[]} requests */
 const slowTable = requests => table([["Time", "tight wide"], ["Request"], ["Client", "wide"],
     ["Size", "number"], ["Took", "number"], ["Where the time went", "wide"]],
-requests.map(slowRow), "No request of the last hour took 100 ms or longer.");
+requests.map(slowRow), `No request of the last hour took 100 ms or longer${
+    readsAllKeys() ? "" : ", for keys that you may read"}.`);
 
 /** @param {Json} activity */
 const missingRemark = activity => !activity.missing ? "" : element("p",

@@ -29,13 +29,30 @@ class Refusal extends Error {
     constructor(body, status) {
         super(String(body.reason ?? body.message).replace(/^etcdserver: (mvcc: )?/, ""));
         /** @type {number | undefined} of gRPC */
-        this.code = body.code ?? body.grpc_code ?? (status === 401 ? CODES.token : undefined);
+        this.code = body.code ?? body.grpc_code ?? CODES_OF_HTTP[status ?? 0];
         /** The member needs a login, but no user can log in. */
         this.isAuthOff = body.auth_enabled === false;
     }
 }
 
 const CODES = {denied: 7, precondition: 9, outOfRange: 11, unavailable: 14, token: 16};
+
+/** @type {Record<number, number | undefined>} */
+const CODES_OF_HTTP = {401: CODES.token, 403: CODES.denied};
+
+/** A proxy has answered in place of the member. */
+class ProxyError extends Error {
+    /**
+     * @param {string} path
+     * @param {number} status of HTTP
+     */
+    constructor(path, status) {
+        super([502, 503, 504].includes(status)
+            ? `the proxy can't reach the member (status ${status})`
+            : `${BASE}${path} answers ${status}. A proxy must pass on all that is below the ` +
+                "page. For nginx: location /tenure/ { proxy_pass http://MEMBER:2379/; }");
+    }
+}
 
 /** @type {(error: unknown, code: number) => boolean} */
 const isRefusal = (error, code) => error instanceof Refusal && error.code === code;
@@ -54,9 +71,8 @@ async function send(path, options) {
     if (fresh && token === session.token) setToken(fresh);
     if (answer.ok) return answer;
     const isJson = answer.headers.get("Content-Type")?.includes("json");
-    const message = `${BASE}${path} answers ${answer.status}. A proxy must pass on all that is ` +
-        "below the page. For nginx: location /tenure/ { proxy_pass http://MEMBER:2379/; }";
-    throw new Refusal(isJson ? await answer.json() : {message}, isJson ? answer.status : undefined);
+    throw isJson ? new Refusal(await answer.json(), answer.status)
+        : new ProxyError(path, answer.status);
 }
 
 /** @returns {AbortSignal} TypeScript 4.8 does not know timeout() */
@@ -73,6 +89,17 @@ const post = (path, messages, signal) => send(`/v3/${path}`, {
     method: "POST", signal, body: messages.map(message => JSON.stringify(message)).join("\n")});
 
 /**
+ * etcd's errors, such as "no leader", name no cause. The probe does, and needs no login.
+ * @param {Refusal} refusal
+ */
+async function addCause(refusal) {
+    const {message: cause} = await getJson("/health?exclude=NOSPACE").catch(error => error);
+    if (cause && cause !== refusal.message) {
+        refusal.message += `. This member is not healthy: ${cause}`;
+    }
+}
+
+/**
  * One call of etcd's API.
  * @param {string} path
  * @param {Json} request
@@ -81,7 +108,12 @@ const post = (path, messages, signal) => send(`/v3/${path}`, {
  */
 async function call(path, request, signal) {
     signal?.throwIfAborted();
-    return (await post(path, [request], patience())).json();
+    try {
+        return await (await post(path, [request], patience())).json();
+    } catch (error) {
+        if (isRefusal(error, CODES.unavailable)) await addCause(/** @type {Refusal} */ (error));
+        throw error;
+    }
 }
 
 /**

@@ -5,7 +5,10 @@
 
 const BIDS_SHOWN = 20, DURABLE_LOCKS_SHOWN = 50;
 
-/** The next search for locks waits for this many times the duration of the last one. */
+/** A refresh searches for locks for this long. */
+const SEARCH_SLICE_MS = 300;
+
+/** After a search of several steps, the next one waits for this many times its duration. */
 const SEARCH_REST_FACTOR = 50;
 
 /** @param {Bytes} key */
@@ -39,7 +42,9 @@ const bidLine = bid => element("div", [
  */
 async function durableRows(name, signal) {
     const range = rangeOfPrefix(`${name}/`), parts = readableParts(range);
-    if (parts.length !== 1 || parts[0].from !== range.from || parts[0].end !== range.end) return [];
+    if (parts.length !== 1 || parts[0].from !== range.from || parts[0].end !== range.end) {
+        return [[shownShort(name), quiet("not known: you may not read all its keys"), ""]];
+    }
     const {pairs, count} = await scan(range,
         {limit: BIDS_SHOWN, sort_order: "ASCEND", sort_target: "CREATE"}, signal);
     const queue = pairs.map(pair => ({...pair, mode: modeOf(pair, name)}));
@@ -53,7 +58,7 @@ async function durableRows(name, signal) {
 
 /** @type {(rows: Content[][], empty?: string) => HTMLElement} */
 const durableTable = (rows, empty) =>
-    table([["Name", "name"], ["Held by"], ["Waiting, in order"]], rows, empty);
+    table([["Name", "name roomy"], ["Held by"], ["Waiting, in order"]], rows, empty);
 
 /**
  * A section about the durable lock that this key belongs to. Empty if the key is not a lock's.
@@ -67,28 +72,53 @@ async function lockOfKey(pair, signal) {
 
 /** The durable locks whose names begin with a prefix. */
 class DurableLocks {
-    /** @param {Visit} visit */
-    constructor(visit) {
+    /**
+     * @param {Visit} visit
+     * @param {number} most how many are shown
+     */
+    constructor(visit, most) {
         this.visit = visit;
+        this.most = most;
         /** @type {Bytes[]} */
         this.names = [];
+        /** @type {Search | undefined} the one that is under way */
+        this.search = undefined;
+        /** The time that it has taken so far. */
+        this.searchMs = 0;
+        /** When the next one begins; 0: none has ended yet. */
         this.searchAt = 0;
     }
 
-    async read() {
+    /** The search reads each key's name. In a large store it goes on in the next refresh. */
+    async findNames() {
         const {fields, signal} = this.visit, begun = Date.now();
-        if (begun >= this.searchAt) {
-            const search = new Search({prefix: btoa(fields.prefix ?? ""), only_locks: true});
-            do {
-                await search.step(signal);
-                this.names = [...new Set(search.keys.map(lockNameOf))];
-            } while (search.next !== undefined && this.names.length <= DURABLE_LOCKS_SHOWN);
-            this.searchAt = begun + SEARCH_REST_FACTOR * (Date.now() - begun);
+        const search = this.search ??=
+            new Search({prefix: btoa(fields.prefix ?? ""), only_locks: true});
+        let names, isOver;
+        do {
+            await search.step(signal);
+            names = [...new Set(search.keys.map(lockNameOf))];
+            isOver = search.next === undefined || names.length > this.most;
+        } while (!isOver && Date.now() < begun + SEARCH_SLICE_MS);
+        this.searchMs += Date.now() - begun;
+        if (isOver || this.searchAt === 0) this.names = names;
+        if (isOver) {
+            const rest = search.steps > 1 ? SEARCH_REST_FACTOR * this.searchMs : 0;
+            Object.assign(this, {search: undefined, searchMs: 0, searchAt: Date.now() + rest});
+        } else {
+            this.visit.refresh();
         }
+    }
+
+    async read() {
+        if (Date.now() >= this.searchAt) await this.findNames();
         const rows = await Promise.all(
-            this.names.slice(0, DURABLE_LOCKS_SHOWN).map(name => durableRows(name, signal)));
-        return [durableTable(rows.flat(), "The key-value store has none."),
-            remark(this.names.length > DURABLE_LOCKS_SHOWN
-                ? "There are more. Type the beginning of a name." : "")];
+            this.names.slice(0, this.most).map(name => durableRows(name, this.visit.signal)));
+        const isSearching = this.searchAt === 0, rest = this.searchAt - Date.now();
+        return [durableTable(rows.flat(), isSearching ? ""
+            : `The key-value store has none${thatYouMayRead()}.`),
+        remark(isSearching ? "The search goes on." : this.names.length > this.most
+            ? "There are more. In the tab Locks, type the beginning of a name."
+            : rest > PERIOD_MS ? `The next search for new locks is in ${span(rest)}.` : "")];
     }
 }

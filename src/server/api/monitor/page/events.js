@@ -20,8 +20,9 @@ function eventRow(event) {
 }
 
 /** @param {Json[]} events */
-const eventsTable = events => table([["Time", "tight"], ["Event"], ["Age", "number wide"]],
-    events.map(eventRow), "Nothing since the start of this member.");
+const eventsTable = (events, none = "Nothing") => table(
+    [["Time", "tight"], ["Event"], ["Age", "number wide"]], events.map(eventRow),
+    `${none} since the start of this member.`);
 
 /** @type {View} */
 const eventsView = {
@@ -32,7 +33,7 @@ const eventsView = {
         visit.show(section("events", "What has happened",
             choices("Kinds of events", [link("All", "events", {}, !chosen), ...EVENT_FILTERS.map(
                 ([title, kinds]) => link(title, "events", {kind: kinds[0]}, kinds === chosen))]),
-            eventsTable(events),
+            eventsTable(events, chosen && "None of this kind"),
             remark(`The last events of each kind that ${cluster.status.name} has seen since its ` +
                 "start. Each member has its own slow writes, checkpoints and backups.")));
     },

@@ -148,6 +148,9 @@ const leaderOf = ({listed, here}) => here?.leader ?? listed?.leader;
 /** @type {(group: Group) => Json[]} */
 const membersOf = group => group.listed?.members ?? [];
 
+/** @param {number} id */
+const nameOfGroup = id => id === STORE ? "key-value store" : String(id);
+
 const hasProgramGroups = () => groupList.rows.some(group => group.id !== STORE);
 
 /* ---- The table ---- */
@@ -187,7 +190,7 @@ function groupsTable(groups, empty = "") {
     const hasPositions = !cluster.status.witness && groupList.rows.some(group => group.here);
     const rows = groups.map(group => {
         const [mood, name, reason] = group.condition;
-        return [group.id === STORE ? "key-value store" : String(group.id),
+        return [nameOfGroup(group.id),
             [leaderCell(group), small(membersCell(group), "narrow")].flat(), membersCell(group),
             [element("span", name, mood), reason ? small(reason) : ""],
             ...!hasPositions ? [] : group.here ? positionCells(group.here) : [NONE, NONE, NONE]];
@@ -231,8 +234,10 @@ const groupsExcerpt = () => section("groups", "Groups", groupFilters(), groupWar
 
 /** In place of the excerpt, where the store's log is the only one. */
 const storeLogSection = () => groupList.readAt === 0 ? "" : section("groups", "Replicated logs",
-    groupsTable(groupList.rows, cluster.status.has_store
-        ? "None. The key-value store begins one when it is first used." : "None."),
+    element("p", groupList.failure, "warn"),
+    groupsTable(groupList.rows, groupList.failure || whyStoreIsClosed() ? "None is open here."
+        : cluster.status.has_store
+            ? "None. The key-value store begins one when it is first used." : "None."),
     storeRemark());
 
 /* ---- The view ---- */
@@ -261,7 +266,7 @@ const groupsView = {
         const from = Math.max(Number(fields.from) || 0, 0), end = from + ROWS_ON_PAGE;
         const shown = found.slice(from, end);
         visit.show(section("groups", "Groups", groupFilters(fields), groupWarnings(),
-            groupsTable(shown, "No such group."),
+            groupsTable(shown, groupList.failure ? "None is known." : "No such group."),
             pager("groups", fields, end < found.length ? String(end) : undefined),
             remark([shown.length < found.length
                 ? `${number(shown.length)} of ${number(found.length)} are shown. ` : "",

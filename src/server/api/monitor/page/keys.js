@@ -59,7 +59,7 @@ class Folder {
     show({all, entries, next}, lock) {
         const tree = section("keys", crumbs(this.prefix),
             all.keys === 0 ? "" : remark([`${plural(all.keys, "key")}, ${size(all.bytes)}` +
-                `${readsAllKeys() ? "" : " that you may read"}. `,
+                `${thatYouMayRead()}. `,
             link("Show by size", "sizes", {prefix: this.prefix})]),
             table([["Name"], ["Keys", "number"], ["Size", "number"], ["History", "number wide"],
                 ["Revision", "number wide"]], entries.map(entry => this.row(entry)),

@@ -89,7 +89,8 @@ class Leases {
         return section("leases", "Leases",
             remark(this.ids.length > 0 ? plural(this.ids.length, "lease") : ""),
             table([["Lease"], ["Keys"], ["Granted for", "number wide"], ["Left", "number"]], rows,
-                this.isCut() ? "None was found." : "There are none."),
+                this.isCut() ? "None was found."
+                    : readsAllKeys() ? "There are none." : "No key that you may read has one."),
             pager("leases", fields, rest[ROWS_ON_PAGE]?.toString()));
     }
 

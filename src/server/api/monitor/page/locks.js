@@ -1,58 +1,119 @@
 /* The view of locks. For tenure's own locks, this member asks the others for their clients. */
 
-const LOCK_REQUESTS_MAX = 20;
+const LOCK_REQUESTS_MAX = 20, LOCKS_PER_REQUEST_MAX = 250;
 
-const LOCK_COLUMNS = [["Name", "name"], ["Held by", "roomy"], ["Member"],
-    ["Waiting", "number wide"], ["Token", "number wide"], ["Left", "number"]];
+const LOCK_COLUMNS = [["Name", "name roomy"], ["Held by", "roomy"], ["Member", "wide"],
+    ["Waiting", "wide"], ["Token", "number wide"], ["Left", "number"]];
 
-/** @param {Json} client */
-const shownClient = client => shownName(client.label || client.address);
+/**
+ * @typedef {object} LockPage of one table
+ * @property {Bytes} table
+ * @property {Json[]} locks
+ * @property {string[]} missing the members that have not reported their clients
+ * @property {string} [next] where the next page begins
+ */
 
-/** @param {Json} lock */
-function waitingCell({waiting, waiters}) {
-    return [number(waiting),
-        waiters ? small([shownClient(waiters[0]), waiting > 1 ? " and others" : ""]) : ""];
+/** @returns {Bytes[]} */
+const lockTables = () => cluster.status.tables.map((/** @type {Json} */ one) => toBytes(one.name));
+
+/** @type {(client: Json, detail: string) => HTMLElement} */
+const clientLine = (client, detail) => element("div", [shownName(client.label || "a client"),
+    small(["at ", shownName(client.address), detail])]);
+
+/** @type {(lock: Json, missing: string[]) => Part[]} */
+function waiterLines({waiting, waiters = []}, missing) {
+    const unnamed = waiting - waiters.length;
+    return [...waiters.map((/** @type {Json} */ one) => clientLine(one, ` through ${one.member}`)),
+        unnamed > 0 ? element("div", `and ${number(unnamed)} more`) : "",
+        missing.length > 0 ? element("div", `not known at ${listOf(missing)}`, "warn") : ""];
 }
 
-/** @param {Json} lock */
-function lockRow(lock) {
-    const holder = lock.holder, left = holder?.remaining_ms ?? lock.remaining_ms;
-    return [shownName(lock.name),
-        holder ? [shownClient(holder), small(`for ${span(holder.since_ms)}`)]
-            : NONE,
-        lock.owner ? nameOfMember(lock.owner) : "free",
-        lock.waiting > 0 ? waitingCell(lock) : NONE, lock.token_text ?? NONE,
-        left === undefined ? NONE : left < 10000 ? time(left) : span(left)];
+/** @type {(lock: Json, missing: string[]) => Content[]} */
+function lockRow(lock, missing) {
+    const {holder, owner} = lock, left = holder?.remaining_ms ?? lock.remaining_ms;
+    const hasWaiting = lock.waiting > 0 || missing.length > 0;
+    return [[shownName(lock.name),
+        toBytes(lock.table) === lockTables()[0] ? "" : small(["table ", shownName(lock.table)])],
+    [holder ? clientLine(holder, `, for ${span(holder.since_ms)}`)
+        : missing.includes(owner?.name) ? element("span", `${owner.name} has not answered`, "warn")
+        : NONE,
+    owner ? small(["through ", nameOfMember(owner)], "narrow") : "",
+    !hasWaiting ? "" : element("div", [
+        element("strong", lock.waiting > 0 ? `${number(lock.waiting)} waiting:` : "Waiting:"),
+        waiterLines(lock, missing)], "narrow")],
+    owner ? nameOfMember(owner) : "free", hasWaiting ? waiterLines(lock, missing) : NONE,
+    lock.token_text ?? NONE, left === undefined ? NONE : left < 10000 ? time(left) : span(left)];
 }
 
 /**
  * A page of the API may be short or empty, and still have a next one.
- * @param {Fields} fields
+ * @type {(table: Bytes, fields: Fields, most: number) => Promise<LockPage>}
  */
-async function getLocks({table, prefix, from}, most = ROWS_ON_PAGE) {
-    /** @type {Json[]} */
-    const locks = [];
-    let next = from, requests = 0;
+async function getLocks(table, {prefix, from, table: chosen}, most) {
+    /* Like `tenure locks`, leave out the leases by which the members elect the leaders of logs.
+     * There may be a thousand, so the other members are asked only about a page with more. */
+    const skipsLogs = !chosen && table !== lockTables()[0];
+    /** @param {Json} lock */
+    const isShown = lock => (lock.state !== "free" || lock.waiting > 0) &&
+        !(skipsLogs && lock.name.startsWith("log/") && !lock.holder);
+    /** @type {LockPage} */
+    const page = {table, locks: [], missing: [], next: from};
+    let requests = 0;
     do {
-        const answer = await getJson(`/v1/locks?${queryOf(
-            {table, prefix, after: next, limit: String(most - locks.length), ask: "1"})}`);
-        locks.push(...answer.leases);
-        next = answer.next;
-    } while (next && locks.length < most && ++requests < LOCK_REQUESTS_MAX);
-    return {locks: locks.sort((one, other) => compare(one.name, other.name)), next};
+        const limit = String(skipsLogs ? LOCKS_PER_REQUEST_MAX : most - page.locks.length);
+        const path = `/v1/locks?${queryOf({table, prefix, after: page.next, limit})}`;
+        let answer = skipsLogs ? await getJson(path) : undefined;
+        if (answer?.leases.some(isShown) ?? true) answer = await getJson(`${path}&ask=1`);
+        page.locks.push(...answer?.leases.filter(isShown) ?? []);
+        page.missing.push(...answer?.missing ?? []);
+        page.next = answer?.next;
+    } while (page.next && page.locks.length < most && ++requests < LOCK_REQUESTS_MAX);
+    page.locks.sort((one, other) => compare(one.name, other.name));
+    return page;
+}
+
+/**
+ * The locks of these pages in one table, after a note about the members that have not answered.
+ * @type {(pages: LockPage[], empty: string, most?: number) => Part[]}
+ */
+function locksTable(pages, empty, most = Infinity) {
+    const missing = [...new Set(pages.flatMap(page => page.missing))].sort();
+    const locks = pages.flatMap(page => page.locks.slice(0, most));
+    return [missing.length === 0 ? "" : element("p", `${listOf(missing)} ` +
+        `${missing.length > 1 ? "have" : "has"} not answered, so holders and waiters there are ` +
+        "not known.", "warn"),
+    table(LOCK_COLUMNS, locks.map(lock => lockRow(lock, missing)),
+        pages.some(page => page.next) ? "None on this page." : empty)];
+}
+
+/**
+ * For the overview: the first locks of each table, and the first durable ones.
+ * @param {DurableLocks} durable
+ */
+async function locksExcerpt(durable) {
+    const [pages, durableParts] = await Promise.all([
+        Promise.all(lockTables().map(table => getLocks(table, {}, ROWS_IN_OVERVIEW))),
+        ofStore("durable locks", () => durable.read())]);
+    const hasDurable = durableParts.length > 0;
+    return section("locks", "Locks",
+        locksTable(pages, `No ${hasDurable ? "plain " : ""}lock is known here.`, ROWS_IN_OVERVIEW),
+        hasDurable ? element("h3", "Durable locks and elections") : "", durableParts,
+        element("p", link("All locks", "locks")));
 }
 
 /** @type {(fields: Fields) => Promise<HTMLElement>} */
 async function ownLocks(fields) {
-    const {locks, next} = await getLocks(fields);
-    /** @type {Bytes[]} */
-    const tables = cluster.status.tables.map((/** @type {Json} */ one) => toBytes(one.name));
+    const tables = lockTables(), {prefix, table: chosen} = fields;
+    const pages = await Promise.all((chosen ? [chosen] : tables).map(
+        table => getLocks(table, chosen ? fields : {prefix}, ROWS_ON_PAGE)));
     return section("locks", "Locks",
-        tables.length < 2 ? "" : choices("Tables", tables.map(name => link(shownBytes(name),
-            "locks", {prefix: fields.prefix, table: name}, name === (fields.table ?? tables[0])))),
-        table(LOCK_COLUMNS, locks.map(lockRow), next ? "None on this page."
-            : fields.prefix ? "No lock begins like this." : "No lock is known here."),
-        pager("locks", fields, next));
+        tables.length < 2 ? "" : choices("Tables", [link("All tables", "locks", {prefix}, !chosen),
+            tables.map(table => link(shownBytes(table), "locks", {prefix, table}, table === chosen))
+        ].flat()),
+        locksTable(pages, prefix ? "No lock begins like this." : "No lock is known here."),
+        chosen ? pager("locks", fields, pages[0].next) : choices("Pages", pages.map(
+            ({table, next}) => !next ? "" : link(["Next page of ", shownBytes(table)], "locks",
+                {prefix, table, from: next}))));
 }
 
 /** @type {View} */
@@ -60,11 +121,15 @@ const locksView = {
     title: "Locks",
     search: "Name begins with",
     open(visit) {
-        const durable = new DurableLocks(visit);
-        return async () => visit.show([await ownLocks(visit.fields),
-            !cluster.status.has_store ? "" : section("durable", "Durable locks and elections",
-                remark(["These are keys with leases, as in etcd's API: see also ",
-                    link("Leases", "leases"), "."]),
-                await ofStore(() => durable.read(), []))]);
+        const durable = new DurableLocks(visit, DURABLE_LOCKS_SHOWN);
+        return async () => {
+            const [own, parts] = await Promise.all(
+                [ownLocks(visit.fields), ofStore("durable locks", () => durable.read())]);
+            visit.show([own, !cluster.status.has_store ? ""
+                : section("durable", "Durable locks and elections",
+                    remark(["These are keys with leases, as in etcd's API: see also ",
+                        link("Leases", "leases"), "."]),
+                    parts.length > 0 ? parts : remark("The key-value store is not in use."))]);
+        };
     },
 };

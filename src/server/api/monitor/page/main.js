@@ -39,6 +39,8 @@ class Visit {
         this.state = "idle";
         /** @type {string | undefined} the ranges that the view has used, as JSON */
         this.rights = undefined;
+        /** @type {Promise<void> | undefined} of awaitRights() */
+        this.reading = undefined;
     }
 
     /**
@@ -66,11 +68,23 @@ class Visit {
             changeUser("", "", true);
             return;
         }
-        if (isRefusal(error, CODES.denied)) session.readAt = 0;
-        if ($("view").ariaBusy === "true") this.show([]);
+        const isDenied = isRefusal(error, CODES.denied);
+        if (isDenied) session.readAt = 0;
+        if (isDenied || $("view").ariaBusy === "true") this.show([]);
         const reason = error instanceof Error ? error.message : String(error);
         say($("trouble"), `This view can't be read: ${reason}. The page tries again by itself.`);
     };
+
+    /**
+     * Find out whether a login is needed. That may wait for a quorum, and a view that works without
+     * the store does not wait for long. Views of the store show the other errors.
+     */
+    async awaitRights() {
+        this.reading ??= readRights().then(() => { this.refresh(); },
+            error => { if (asksForLogin(error)) this.fail(error); })
+            .finally(() => this.reading = undefined);
+        await Promise.race([this.reading, sleep(PAUSE_MS)]);
+    }
 
     async lookOnce() {
         /* The first call of etcd's API would create the store, and this page only reads. */
@@ -83,19 +97,18 @@ class Visit {
             return;
         }
         if (!this.view.needsStore) {
+            if (mayCall && session.readAt === 0) await this.awaitRights();
             await this.look();
         } else if (!mayCall) {
             this.show(cluster.store ? [] : section("unused", this.view.title,
-                remark("The key-value store is not in use. A client's first call begins it.")));
+                remark(asSentence(whyStoreIsClosed() ??
+                    "the key-value store is not in use. A client's first call begins it"))));
         }
         if (mayCall && this.view.needsStore) {
             await readRights();
             const rights = JSON.stringify(session.ranges);
             if (rights !== (this.rights ??= rights) && !this.signal.aborted) beginVisit(false);
             else await this.look();
-        } else if (mayCall && session.readAt === 0) {
-            /* This finds out whether a login is needed. Views of the store show other errors. */
-            await readRights().catch(error => asksForLogin(error) && this.fail(error));
         }
         if (!this.signal.aborted) say($("trouble"), "");
     }
@@ -138,8 +151,8 @@ function beginVisit(takesFocus) {
     if (fromTyped($("prefix").value) !== (fields.prefix ?? "")) {
         $("prefix").value = toTyped(fields.prefix ?? "");
     }
-    $("login").hidden =
-        !session.needsLogin || !(session.isLockedOut || view.needsStore || view === overview);
+    $("login").hidden = !session.needsLogin ||
+        !(session.isLockedOut || view.needsStore || view === overview || view === locksView);
     say($("login-title"), session.isLockedOut ? "Log in" : "Log in to see keys, leases and users");
     $("account").hidden = !session.user;
     $("logout").hidden = !session.token;
@@ -160,6 +173,7 @@ function changeUser(user, token, needsLogin) {
     session.needsLogin = needsLogin;
     lastSearch = undefined;
     slowRequests = [];
+    slowRequestsAt = 0;
     update($("view"), []);
     update($("below"), []);
     beginVisit(token !== "");
@@ -176,7 +190,9 @@ async function logIn() {
         if (session.isLockedOut) await runRound();
     } catch (error) {
         if (isRefusal(error, CODES.precondition)) changeUser("", "", false);   // it is off now
-        else say($("refusal"), `${sentence(/** @type {Error} */ (error).message)}.`);
+        else say($("refusal"), asSentence((isRefusal(error, CODES.unavailable)
+            ? "a login needs a quorum and a leader. It has failed: " : "") +
+            /** @type {Error} */ (error).message));
     }
 }
 
@@ -207,20 +223,24 @@ async function readCluster() {
 }
 
 /**
- * The member shows nothing without a login, so only the form stays.
- * @param {Error} refusal
+ * The member shows nothing to this user, so at most the form stays.
+ * @param {Refusal} refusal
  */
 function lockOut(refusal) {
-    const isOff = refusal instanceof Refusal && refusal.isAuthOff;
-    tell(["warn", isOff ? sentence(refusal.message) : "This member needs a login."]);
+    /* The member's other refusals advise on the options of `tenure`. */
+    const hasCause = refusal.isAuthOff || /revoke|no user/.test(refusal.message);
+    tell(refusal.code === CODES.denied ? ["bad", asSentence(refusal.message)] : ["warn",
+        `This member needs a login. ${hasCause ? asSentence(refusal.message) : ""}`]);
     if (session.token) say($("refusal"), "Your login has ended.");
-    if (session.isLockedOut && !session.token) return;
-    session.isLockedOut = true;
-    Object.assign(cluster, {status: {}, members: [], events: [], store: undefined});
-    forgetGroups();
-    $("main").hidden = false;
-    $("tabs").hidden = true;
-    changeUser("", "", true);
+    if (!session.isLockedOut || session.token) {
+        session.isLockedOut = true;
+        Object.assign(cluster, {status: {}, members: [], events: [], store: undefined});
+        forgetGroups();
+        $("main").hidden = false;
+        $("tabs").hidden = true;
+        changeUser("", "", true);
+    }
+    $("login").hidden = refusal.code === CODES.denied;
 }
 
 /** When the member has stopped answering; "": it answers. */
@@ -233,6 +253,20 @@ function showCluster() {
     presentVisit?.refresh();
 }
 
+/** @param {unknown} error */
+function showLoss(error) {
+    lostSince ||= clock(Date.now());
+    const lost = `This member has not answered since ${lostSince}.`;
+    /* A browser does not reveal that TLS has refused its certificate, as after a revocation. */
+    const mayBeRefused = error instanceof TypeError && (location.protocol === "https:" ||
+        (session.user !== "" && !session.token));
+    if (mayBeRefused && presentVisit?.view.needsStore) presentVisit.show([]);
+    const cause = error instanceof ProxyError ? `${asSentence(error.message)} ${lost}`
+        : error instanceof Refusal ? `${lost} ${asSentence(error.message)}`
+        : mayBeRefused ? `${lost} It is down, or refuses the browser's certificate.` : lost;
+    tell(["bad", `${cause} What is below is old. The page goes on by itself.`]);
+}
+
 async function runRound() {
     const logins = session.logins;
     try {
@@ -240,15 +274,13 @@ async function runRound() {
         lostSince = "";
         showCluster();
         if (cluster.status.members && groupList.isDue()) groupList.read().then(showCluster);
+        refreshSlowRequests();
     } catch (error) {
-        if (asksForLogin(error)) {
+        if (asksForLogin(error) || isRefusal(error, CODES.denied)) {
             lostSince = "";
-            if (logins === session.logins) lockOut(/** @type {Error} */ (error));
+            if (logins === session.logins) lockOut(/** @type {Refusal} */ (error));
         } else {
-            lostSince ||= clock(Date.now());
-            const reason = error instanceof Refusal ? ` ${sentence(error.message)}.` : "";
-            tell(["bad", `This member has not answered since ${lostSince}.${reason} ` +
-                "What is below is old. The page goes on by itself."]);
+            showLoss(error);
         }
     }
     document.body.classList.toggle("stale", lostSince !== "");

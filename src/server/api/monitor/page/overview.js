@@ -3,7 +3,7 @@
 const STORE = 65534, ROWS_IN_OVERVIEW = 5;
 
 /** The summary names a request that took SLOW_MS or longer, for RECENT_MS. */
-const SLOW_MS = 1000, RECENT_MS = 5 * 60 * 1000;
+const SLOW_MS = 1000, RECENT_MS = 5 * 60 * 1000, SLOW_REQUESTS_KEPT_MS = 5000;
 
 /** The member's responses in the last poll. */
 const cluster = {
@@ -14,14 +14,27 @@ const cluster = {
     /** @type {Json[]} */ events: [],
 };
 
-/** @type {{ms: number, at: number}[]} the slow requests of all members, as a view has last read */
+/** @type {{ms: number, at: number}[]} the slow requests of all members, as last read */
 let slowRequests = [];
+let slowRequestsAt = 0;
 
 /** @param {Json} activity */
 function noteSlowRequests(activity) {
     slowRequests = (activity.slow_requests ?? []).map((/** @type {Json} */ request) =>
         ({ms: figure(request, "total_us") / 1000, at: Date.now() - figure(request, "ago_ms")}));
+    slowRequestsAt = Date.now();
     if (lostSince === "" && cluster.status.health) tell(judge());
+}
+
+/** Only two views read the activity, but the summary must be the same in each. */
+function refreshSlowRequests() {
+    const {logins} = session;
+    if (!cluster.store || cluster.status.witness || session.needsLogin || session.readAt === 0 ||
+        Date.now() < slowRequestsAt + SLOW_REQUESTS_KEPT_MS) return;
+    slowRequestsAt = Date.now();
+    call("maintenance/activity", {minutes: 1, limit: 1}).then(
+        activity => logins === session.logins && noteSlowRequests(activity),
+        error => asksForLogin(error) && logins === session.logins && presentVisit?.fail(error));
 }
 
 /** The duration of the slowest recent request that is known, in ms; 0: none. */
@@ -31,7 +44,51 @@ const slowestRecent = () => Math.max(0,
         .map(event => event.longest_ms));
 
 /** @param {string} words of the member */
-const asSentence = words => `${words[0].toUpperCase()}${words.slice(1)}.`;
+const asSentence = words => `${sentence(words)}.`;
+
+/** @type {(...names: string[]) => Json | undefined} the worst of these that the member has */
+const healthCondition = (...names) =>
+    cluster.status.health?.conditions.find((/** @type {Json} */ one) => names.includes(one.name));
+
+/**
+ * The longest time until a majority of the voters is past its restart wait in a table of locks,
+ * in ms. A member's wait has begun before it connected.
+ * @param {Json} table
+ */
+function restartWaitOf(table) {
+    const {status} = cluster, voters = cluster.members.filter(member => member.role === "voter");
+    const waits = voters.filter(member => member.connected || member.self).map(member => {
+        const age = member.self ? status.up_ms : status.members.find(
+            (/** @type {Json} */ other) => other.node === member.node)?.connected_ms ?? 0;
+        return member.troubles?.includes("restart_wait") ? table.restart_wait_ms - age : 0;
+    });
+    return waits.sort((one, other) => one - other)[Math.floor(voters.length / 2)] ?? 0;
+}
+
+/** The summary while restart waits leave no majority for locks; undefined: they leave one. */
+function explainRestartWaits() {
+    const table = cluster.status.tables.find((/** @type {Json} */ one) => restartWaitOf(one) > 0);
+    const names = cluster.members.filter(member => member.troubles?.includes("restart_wait"))
+        .map(member => member.name);
+    return table && ["bad",
+        `Locks ${table === cluster.status.tables[0] ? "" : `of table ${table.name} `}can't be ` +
+        `granted for another ${Math.ceil(restartWaitOf(table) / 1000)} s: ${listOf(names)} ` +
+        "started a moment ago, and must wait before voting (restart wait)."];
+}
+
+/** The summary for the groups in trouble; undefined: there are none. */
+function explainGroups() {
+    const troubled = hasProgramGroups() ? groupList.rows.filter(isInTrouble) : [];
+    if (troubled.length === 0) return undefined;
+    const [{id, condition: [mood, worst]}] = troubled;
+    const kinds = [...new Set(troubled.map(group => group.condition[1]))].map(name => {
+        const ids = troubled.filter(group => group.condition[1] === name).map(group => group.id);
+        return `${sentence(name)}: ${plural(ids.length, "group")} ` +
+            `(${listOf(ids.map(nameOfGroup))}).`;
+    });
+    return [mood, troubled.length === 1 ? `Group ${id} is in trouble: ${worst}.`
+        : `${number(troubled.length)} groups are in trouble. ${kinds.join(" ")}`];
+}
 
 /**
  * The summary for a condition of the member's health, as [CSS class, sentence].
@@ -68,15 +125,11 @@ function judge() {
     if (!status.members) return ["warn", `Not a member yet: ${status.not_ready}.`];
     const {verdict, conditions} = status.health;
     const worst = conditions.find((/** @type {Json} */ one) => one.verdict === verdict);
-    const noCopy = conditions.find((/** @type {Json} */ one) => one.name === "no_copy");
     const isExplained = verdict !== "failing" || ["no_leader", "catching_up"].includes(worst?.name);
-    if (worst) return explain(noCopy && isExplained ? noCopy : worst);
-    const troubled = groupList.rows.filter(isInTrouble);
-    if (troubled.length > 0 && hasProgramGroups()) {
-        const [{id, condition: [mood, name]}] = troubled;
-        return [mood, troubled.length === 1 ? `Group ${id} is in trouble: ${name}.`
-            : `${number(troubled.length)} groups are in trouble.`];
-    }
+    const own = worst && explain((isExplained && healthCondition("no_copy")) || worst);
+    const problems = [own, explainRestartWaits(), explainGroups()].filter(Boolean);
+    if (problems.length > 0) return problems.find(([mood]) => mood === "bad") ?? problems[0];
+    if (groupList.failure) return ["warn", groupList.failure];
     if (slowestRecent() >= SLOW_MS) {
         return ["warn", `Working, but a request took ${time(slowestRecent())} in the last ` +
             `${RECENT_MS / 60000} minutes.`];
@@ -141,7 +194,8 @@ function memberRow(member) {
     const whyNot = member.stop_obstacle?.reason;
     const leads = cluster.store?.leader?.node === member.node;
     const version = shownName(member.version ?? NONE), isUp = member.connected || member.self;
-    return [[nameOfMember({...member, url: detail.url}), small(version.cloneNode(true), "narrow")],
+    return [[nameOfMember({...member, url: detail.url}),
+        small(version.cloneNode(true), "narrow unbroken")],
         [element("span", state, mood), detail.why ? small(detail.why) : ""],
         leads ? "leads the store" : roleOf(member), version,
         member.may_stop ? "yes" : ["no", whyNot ? small(whyNot) : ""], shownName(member.address),
@@ -184,31 +238,27 @@ async function whoAndWhat(visit) {
         : section("slowest", "Slowest requests, last hour", slowTable(slow.slice(0, 3)))];
 }
 
+/** @type {(visit: Visit, durable: DurableLocks) => Promise<void>} */
+async function showOverview(visit, durable) {
+    const {events} = cluster;
+    const [locks, history, answers] = await Promise.all([
+        cluster.status.witness ? "" : locksExcerpt(durable), getJson("/v1/history"),
+        ofStore("sizes and clients", () => whoAndWhat(visit))]);
+    const lastLeader = events.find(event => event.kind === "leader");
+    const latest = events.filter((event, i) => i < ROWS_IN_OVERVIEW || event === lastLeader);
+    visit.show(section("members", "Members", membersTable(), copiesLine(), changeLines()), [
+        hasProgramGroups() ? groupsExcerpt() : "", chartsSection(history, events),
+        element("div", answers),
+        section("latest", "What has happened", eventsTable(latest),
+            events.length > latest.length ? element("p", link("All events", "events")) : ""),
+        locks, hasProgramGroups() ? "" : storeLogSection()]);
+}
+
 /** @type {View} */
 const overview = {
     title: "Overview",
-    open: visit => async () => {
-        const {events} = cluster;
-        const {witness, has_store} = cluster.status;
-        const {locks} = witness ? {locks: []} : await getLocks({}, ROWS_IN_OVERVIEW);
-        const history = await getJson("/v1/history");
-        const answers = await ofStore(() => whoAndWhat(visit), []);
-        const allLocks = `All locks${has_store ? ", with durable ones and elections" : ""}`;
-        const lastLeader = events.find(event => event.kind === "leader");
-        const latest = events.filter((event, i) => i < ROWS_IN_OVERVIEW || event === lastLeader);
-        visit.show(
-            section("members", "Members", membersTable(), copiesLine(), changeLines()),
-            [
-                hasProgramGroups() ? groupsExcerpt() : "",
-                chartsSection(history, events), element("div", answers),
-                section("latest", "What has happened", eventsTable(latest),
-                        events.length > latest.length ? element("p", link("All events", "events"))
-                                                      : ""),
-                witness ? ""
-                        : section("locks", "Locks",
-                                  table(LOCK_COLUMNS, locks.map(lockRow), "No lock is known here."),
-                                  element("p", link(allLocks, "locks"))),
-                hasProgramGroups() ? "" : storeLogSection()
-            ]);
+    open(visit) {
+        const durable = new DurableLocks(visit, ROWS_IN_OVERVIEW);
+        return () => showOverview(visit, durable);
     },
 };

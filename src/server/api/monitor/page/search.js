@@ -14,6 +14,7 @@ class Search {
         /** @type {string | undefined} the next key to search, in base64; undefined: finished */
         this.next = "";
         this.left = 0;
+        this.steps = 0;
     }
 
     /** @param {AbortSignal} signal */
@@ -22,6 +23,7 @@ class Search {
         signal.throwIfAborted();   // a later visit may take the same step
         this.keys.push(...(answer.keys ?? []).map(atob));
         this.next = answer.next;
+        this.steps++;
         this.left = Number(answer.left ?? 0);
     }
 }
@@ -41,7 +43,7 @@ function showSearch(visit, search, goesOn) {
     const rest = search.next === "" ? ". " : `, and ${number(search.left)} are not searched yet. `;
     visit.show(section("found", "Keys by a part of their name", searchChoices("search", text),
         remark(text === "" ? "Type a part of a name. Capitals and small letters are the same."
-            : [`${plural(search.keys.length, "key")} found`,
+            : [`${plural(search.keys.length, "key")} found${thatYouMayRead()}`,
                 search.next === undefined ? "." : [rest,
                 goesOn ? link("Stop", "search", {prefix: text, stop: "1"})
                     : link("Go on", "search", {prefix: text, most})]]),

@@ -112,20 +112,32 @@ const readableParts = range => session.ranges
 const readsAllKeys = () =>
     session.ranges.some(({from, end}) => from === ALL_KEYS.from && end === ALL_KEYS.end);
 
+/** Ends a sentence about keys, which is true only of those that the user may read. */
+const thatYouMayRead = () => readsAllKeys() ? "" : " that you may read";
+
 /** @param {{needsStore?: boolean}} part a view or a chart */
 const isOffered = part => !part.needsStore || cluster.status.has_store === true;
 
+/** Why the store is not open at this member; undefined: it is open, or was never used. */
+const whyStoreIsClosed = () => cluster.store ? undefined
+    : healthCondition("catching_up", "disk_full", "failed")?.reason;
+
 /**
  * Read a part of the store for a view that also works without it.
- * @template T
- * @param {() => Promise<T>} read
- * @param {T} otherwise the result while the store is not in use, or needs a login
- * @returns {Promise<T | Part[]>}
+ * @param {string} what that part, as in "durable locks"
+ * @param {() => Promise<Part[]>} read
+ * @returns {Promise<Part[]>} nothing if the store is not in use
  */
-async function ofStore(read, otherwise) {
-    if (cluster.store === undefined || session.needsLogin || session.readAt === 0) return otherwise;
+async function ofStore(what, read) {
+    const closed = whyStoreIsClosed();
+    if (!cluster.status.has_store || (!cluster.store && !closed)) return [];
+    if (session.needsLogin) return [remark(`Log in to see ${what}.`)];
+    /** @param {string} reason */
+    const unknown = reason => [element("p", `${sentence(what)} are not known: ${reason}.`, "warn")];
+    if (closed) return unknown(closed);
+    if (session.readAt === 0) return unknown("your rights have not been read yet");
     return read().catch(error => {
         if (asksForLogin(error) || !(error instanceof Refusal)) throw error;
-        return [remark(`This can't be read: ${error.message}.`)];
+        return unknown(error.message);
     });
 }

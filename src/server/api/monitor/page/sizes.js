@@ -101,7 +101,7 @@ function labelsOf(entry, name, {x, y, width, height}, isOpen) {
  * @type {(folder: Size, box: Box) => Element[]}
  */
 function mapParts(folder, box) {
-    const rest = folder.parts.reduce((left, part) => left - part.total, folder.total);
+    const rest = restOf(folder);
     const boxes = divide([...folder.parts.map(part => part.total), ...rest > 0 ? [rest] : []]
         .map(total => total / folder.total * box.width * box.height), box);
     return folder.parts.flatMap((entry, i) => {
@@ -152,6 +152,29 @@ const leasesTable = users => users.length === 0 ? "" : table(
             limit > 0 ? number(limit) : NONE, usedOf(count, limit)];
     }));
 
+/** @param {Size} all as has_only_examples() in `tenure du` */
+const examplesRemark = all => remark(all.parts.length === 0 || 500 * all.parts[0].total >= all.total
+    ? "" : "No entry has 0.2 % of the total. Larger ones than these may be left out.");
+
+/** @param {Size} folder */
+const restOf = folder => folder.parts.reduce((left, part) => left - part.total, folder.total);
+
+/**
+ * The rows of a folder's entries, each with its own, and then one for what is left out.
+ * @type {(folder: Size, all: Size, depth: number) => Content[][]}
+ */
+function sizeRows(folder, all, depth) {
+    const rows = folder.parts.flatMap(entry => [[
+        element("div", sizeLink(entry, entry.path.slice(all.path.lastIndexOf("/") + 1) ||
+            entry.path), `depth-${depth}`), size(entry.total), shareOf(entry, all),
+        number(entry.keys), size(entry.bytes), size(entry.history)],
+    ...sizeRows(entry, all, depth + 1)]);
+    const rest = {...folder, total: restOf(folder)};
+    return rows.length === 0 || rest.total === 0 ? rows : [...rows, [
+        element("div", quiet("other entries"), `depth-${depth}`), size(rest.total),
+        shareOf(rest, all), "", "", ""]];
+}
+
 /**
  * For the overview: the largest folders and keys, by the rules of write_largest() in `tenure top`.
  * @type {(visit: Visit, most: number) => Promise<Part[]>}
@@ -171,7 +194,9 @@ async function largestFolders(visit, most) {
                         .sort((one, other) => other.total - one.total);
     return [table([["Name"], ["Total", "number"], ["Share", "number"]], largest.slice(0, most).map(
         entry => [sizeLink(entry, entry.path), size(entry.total), shareOf(entry, all)]),
-    all.total === 0 ? "There are no keys." : "No folder is large."),
+    all.total === 0 ? `There are no keys${thatYouMayRead()}.` : "No folder is large."),
+    examplesRemark(all),
+    remark(all.total === 0 || readsAllKeys() ? "" : "Only keys that you may read are counted."),
     quotasTable(quotas.slice(0, LIMITS_IN_OVERVIEW)),
     leasesTable(leases.filter(usage => usage.limit).slice(0, LIMITS_IN_OVERVIEW)),
     element("p", link("Map of the store", "sizes"))];
@@ -186,20 +211,14 @@ const sizesView = {
         const prefix = visit.fields.prefix ?? "";
         const {all, entries, leases, quotas} =
             await readSizes(prefix, {limit: MAP_ENTRIES, by_size: true}, visit.signal);
-        const rest = all.parts.reduce((left, part) => left - part.total, all.total);
-        const rows = entries.map(entry => [
-            element("div", sizeLink(entry, entry.path.slice(prefix.lastIndexOf("/") + 1) ||
-                entry.path), `depth-${entry.depth}`), size(entry.total), shareOf(entry, all),
-            number(entry.keys), size(entry.bytes), size(entry.history)]);
         visit.show(section("sizes", crumbs(prefix, "sizes"),
             remark([`${size(all.total)} in ${plural(all.keys, "key")}` +
-                `${readsAllKeys() ? "" : " that you may read"}, of which ${size(all.history)} ` +
+                `${thatYouMayRead()}, of which ${size(all.history)} ` +
                 "are history. ", link("List the keys", "keys", {prefix})]),
-            entries.length === 0 ? "" : rest > 0 && entries[0].total * MAP_ENTRIES < all.total
-                ? remark("No entry has 1 % of it. Here are some examples.") : mapOf(all),
+            entries.length > 0 && entries[0].total * MAP_ENTRIES >= all.total ? mapOf(all) : "",
+            examplesRemark(all),
             table([["Name"], ["Total", "number"], ["Share", "number"], ["Keys", "number wide"],
-                ["Current", "number wide"], ["History", "number wide"]], rows),
-            remark(rest > 0 ? `Other entries below 1 % take ${size(rest)} together.` : ""),
+                ["Current", "number wide"], ["History", "number wide"]], sizeRows(all, all, 0)),
             remark("All figures are exact. Current: keys and values. History, orange in the map: " +
                 "what a compaction would free. Total: what the quota counts, which is both and " +
                 "72 bytes for each key."),

@@ -7,6 +7,13 @@ const number = (value, digits = 0) => typeof value === "bigint" ? value.toLocale
 /** @type {(count: number | bigint, word: string) => string} */
 const plural = (count, word) => `${number(count)} ${word}${Number(count) === 1 ? "" : "s"}`;
 
+/** @param {string[]} names of which the first five are shown */
+function listOf(names) {
+    const parts = names.length > 6 ? [...names.slice(0, 5), `${number(names.length - 5)} more`]
+        : names;
+    return [parts.slice(0, -1).join(", "), parts.at(-1)].filter(Boolean).join(" and ");
+}
+
 /** @param {number} count of bytes */
 function size(count) {
     const units = ["B", "KiB", "MiB", "GiB", "TiB"];

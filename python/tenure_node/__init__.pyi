@@ -1,2 +1,0 @@
-from tenure.node import *
-from tenure.node import __all__ as __all__

@@ -1,2 +1,0 @@
-from tenure.sim import *
-from tenure.sim import __all__ as __all__

@@ -1,0 +1,179 @@
+/* The queue of ended calls and of warnings: see tenure/client.h and client_call.h.
+ *
+ * Invariant: outside the mutex, the descriptor is readable exactly if the queue is not empty. */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "client/public/client_call.h"
+#include "common/os/fork.h"
+
+#define WARNINGS_MAX 64
+
+struct tn_queue {
+    uint64_t process;         /* tn__fork_identity() */
+    int ready;                /* an eventfd */
+    atomic_size_t references; /* the program's, and one for each of its calls and clients */
+
+    pthread_mutex_t mutex; /* guards the rest */
+    bool is_readable;
+    struct tn__link calls;
+    char *warnings[WARNINGS_MAX]; /* the oldest one first */
+    size_t warnings_count;
+    size_t dropped_count; /* warnings that were not kept */
+};
+
+static bool is_usable(const struct tn_queue *queue)
+{
+    return queue != NULL && queue->process == tn__fork_identity();
+}
+
+static void publish_and_unlock(struct tn_queue *queue)
+{
+    bool has_any =
+        tn__link_first(&queue->calls) != NULL || queue->warnings_count + queue->dropped_count > 0;
+    if (has_any != queue->is_readable) {
+        eventfd_t count;
+        (void)(has_any ? eventfd_write(queue->ready, 1) : eventfd_read(queue->ready, &count));
+        queue->is_readable = has_any;
+    }
+    pthread_mutex_unlock(&queue->mutex);
+}
+
+int tn_queue_open(struct tn_queue **queue, char *why, size_t why_size)
+{
+    struct tn__why reason = tn__why_begin(why, why_size);
+    if (queue == NULL) {
+        return tn__why_fail(reason, TN_ERROR_INVALID, "the pointer for the queue is NULL");
+    }
+    *queue = NULL;
+    struct tn_queue *made = malloc(sizeof(*made));
+    int ready = made != NULL ? eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK) : -1;
+    if (ready < 0) {
+        int shortage = errno;
+        free(made);
+        return tn__why_shortage(reason, shortage);
+    }
+    *made = (struct tn_queue){.process = tn__fork_identity(), .ready = ready, .references = 1};
+    pthread_mutex_init(&made->mutex, NULL);
+    tn__link_init(&made->calls);
+    *queue = made;
+    return TN_OK;
+}
+
+int tn__call_queue_check(const struct tn_queue *queue, struct tn__why why)
+{
+    return is_usable(queue) ? TN_OK
+                            : tn__why_fail(why, TN_ERROR_CLOSED,
+                                           "the queue belongs to the parent process: open a new "
+                                           "one after fork()");
+}
+
+struct tn_queue *tn__call_queue_retain(struct tn_queue *queue)
+{
+    atomic_fetch_add(&queue->references, 1);
+    return queue;
+}
+
+void tn_queue_close(struct tn_queue *queue)
+{
+    if (is_usable(queue) && atomic_fetch_sub(&queue->references, 1) == 1) {
+        for (size_t i = 0; i < queue->warnings_count; i++) {
+            free(queue->warnings[i]);
+        }
+        (void)close(queue->ready);
+        pthread_mutex_destroy(&queue->mutex);
+        free(queue);
+    }
+}
+
+int tn_queue_fd(const struct tn_queue *queue)
+{
+    return is_usable(queue) ? queue->ready : -1;
+}
+
+/* ---- Calls ----------------------------------------------------------------------------------- */
+
+void tn__call_queue_list(struct tn_call *call, bool is_listed)
+{
+    pthread_mutex_lock(&call->queue->mutex);
+    if (is_listed) {
+        tn__link_append(&call->queue->calls, &call->link);
+    } else {
+        tn__link_remove(&call->link);
+    }
+    publish_and_unlock(call->queue);
+}
+
+struct tn_call *tn_queue_next(struct tn_queue *queue)
+{
+    if (!is_usable(queue)) {
+        return NULL;
+    }
+    pthread_mutex_lock(&queue->mutex);
+    struct tn_call *call = tn__link_first(&queue->calls);
+    if (call != NULL) {
+        tn__link_remove(&call->link);
+    }
+    publish_and_unlock(queue);
+    return call;
+}
+
+/* ---- Warnings -------------------------------------------------------------------------------- */
+
+static void keep_warning(const char *text, void *data)
+{
+    struct tn_queue *queue = data;
+    pthread_mutex_lock(&queue->mutex);
+    char *copy = queue->warnings_count < WARNINGS_MAX ? strdup(text) : NULL;
+    if (copy != NULL) {
+        queue->warnings[queue->warnings_count++] = copy;
+    } else {
+        queue->dropped_count++;
+    }
+    publish_and_unlock(queue);
+}
+
+int tn_client_open_queued(const char *const *options, struct tn_queue *queue,
+                          struct tn_client **client, char *why, size_t why_size)
+{
+    struct tn__why reason = tn__why_begin(why, why_size);
+    if (client != NULL) {
+        *client = NULL;
+    }
+    if (queue == NULL || client == NULL) {
+        return tn__why_fail(reason, TN_ERROR_INVALID,
+                            "the queue or the pointer for the client is NULL");
+    }
+    int error = tn__call_queue_check(queue, reason);
+    error = error == TN_OK ? tn_client_open(options, keep_warning, queue, client, why, why_size)
+                           : error;
+    if (error == TN_OK) {
+        (*client)->warnings = tn__call_queue_retain(queue);
+    }
+    return error;
+}
+
+bool tn_queue_warning(struct tn_queue *queue, char *text, size_t text_size)
+{
+    struct tn__why buffer = tn__why_begin(text, text_size);
+    if (!is_usable(queue)) {
+        return false;
+    }
+    pthread_mutex_lock(&queue->mutex);
+    bool has_any = queue->warnings_count + queue->dropped_count > 0;
+    if (queue->warnings_count > 0) {
+        (void)snprintf(buffer.text, buffer.size, "%s", queue->warnings[0]);
+        free(queue->warnings[0]);
+        memmove(queue->warnings, queue->warnings + 1, --queue->warnings_count * sizeof(char *));
+    } else if (has_any) {
+        (void)snprintf(buffer.text, buffer.size,
+                       "%zu more warnings were dropped: the queue was full", queue->dropped_count);
+        queue->dropped_count = 0;
+    }
+    publish_and_unlock(queue);
+    return has_any;
+}

@@ -1,0 +1,209 @@
+#!/usr/bin/env python3
+"""What the status page shows when members fail, and what it says that it does not know.
+
+With PICTURES=FOLDER in the environment, each state is saved there at both widths."""
+# packages: browser nginx
+# timeout: 600
+import pathlib
+import re
+import shutil
+import signal
+import sys
+import tempfile
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "house"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
+import browser  # noqa: E402
+import cluster  # noqa: E402
+import logins  # noqa: E402
+import tap  # noqa: E402
+from console import Console, Member, start_nginx  # noqa: E402
+from lock_calls import Session, call  # noqa: E402
+
+SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="page-outages-"))
+LEASE_S = 5
+WAITERS = r"second\s+at 127\.0\.0\.1\S* through n3\s+third\s+at 127\.0\.0\.1\S* through n3"
+suite = tap.Suite()
+
+
+def check(name, holds, selector="#verdict"):
+    suite.check(f"the_page_{name}", holds, "" if holds else window.text("body"))
+    window.pictures(name, selector)
+
+
+def start_cluster(name, *flags):
+    (SCRATCH / name).mkdir()
+    return cluster.Cluster(3, None, [*flags, *logins.FLAGS], SCRATCH / name).start_all()
+
+
+def kill(members, *indexes):
+    for index in indexes:
+        members.members[index].kill()
+        members.members[index].wait()
+
+
+def all_kinds_of_locks(first):
+    first.call("lease/grant", ID="161", TTL="3600")
+    first.put("deploy/a1", "robot", 161)
+    window.open(first.url)
+    check("lists_a_durable_lock_in_the_overview", window.shows("#locks", r"deploy\s+robot")
+          and "No lock" not in window.text("#locks"), "#locks")
+    first.send("/v1/acquire", {"name": "report", "table": "jobs", "label": "cron",
+                               "ttl_ms": 600000, "wait_ms": 30000})
+    for view in ("overview", "locks"):
+        window.go(f"#{view}")
+        check(f"lists_a_lock_of_another_table_in_{view}",
+              window.shows("#locks", r"report\s+table jobs\s+cron")
+              and "log/" not in window.text("#locks"), "#locks")
+
+
+def holders_and_waiters(members):
+    Member(members, 1).lock("billing", "first")
+    waiters = [Session(members.client_ports[2], name="billing", label=label, wait_ms=600000)
+               for label in ("second", "third")]
+    check("names_each_waiter", window.shows("#locks", rf"billing\s+first.*n2\s+{WAITERS}"),
+          "#locks table")
+    window.pretend(360, "dark")
+    check("names_them_on_a_phone", window.shows("#locks", rf"2 waiting:\s+{WAITERS}")
+          and window.value("document.documentElement.scrollWidth <= innerWidth"))
+    window.pretend(1280, "light")
+    cluster.freeze(members.members[2])
+    check("misses_the_member_of_the_waiters",
+          window.shows("#locks", r"n3 has not answered.*billing\s+first.*not known at n3"),
+          "#locks table")
+    members.members[2].send_signal(signal.SIGCONT)
+    for waiter in waiters:
+        waiter.close()
+
+
+def kill_the_holder(members):
+    """This state lasts for one lease time. If a slow machine misses it, it is made again."""
+    if members.members[1].poll() is not None:
+        members.start(1)
+        members.wait_ready()
+        Member(members, 1).lock("billing", "first")
+    kill(members, 1)
+    window.value("void runRound()")
+    return window.shows("#locks", r"billing\s+n2 has not answered", LEASE_S)
+
+
+def restart_two(members):
+    """Likewise. Returns the seconds that the page names, and the ms that are left after that."""
+    kill(members, 1, 2)
+    for index in (1, 2):
+        members.start(index)
+    said = window.shows("#verdict.bad", r"^Locks can't be granted for another (\d+) s: n2 and n3",
+                        LEASE_S + 1)
+    return said and (int(said[1]), min(call(port, "status", "GET")[1]["restart_wait_ms"]
+                                       for port in members.client_ports[1:]))
+
+
+def locks(members):
+    members.wait_ready()
+    all_kinds_of_locks(Member(members, 0))
+    holders_and_waiters(members)
+    check("misses_the_member_of_the_holder",
+          cluster.wait_for(lambda: kill_the_holder(members), 3 * cluster.PATIENCE))
+    seen = cluster.wait_for(lambda: restart_two(members), 3 * cluster.PATIENCE)
+    check("counts_down_the_restart_wait", seen and seen[1] / 1000 <= seen[0] <= LEASE_S + 1)
+    kill(members, 0, 1, 2)
+
+
+def log_in(user):
+    window.shows("#login:not([hidden])", "Log in")
+    window.value(f"void ($('name').value = '{user}', $('password').value = '{logins.PASSWORD}',"
+                 " $('login').requestSubmit())")
+    return window.shows("#refusal:not(:empty), #account:not([hidden])", ".")
+
+
+def become(user):
+    assert cluster.wait_for(lambda: log_in(user) and window.value("session.token !== ''"))
+
+
+def without_rights(url):
+    window.open(url)
+    check("offers_a_login_for_what_it_hides", window.shows("#locks", "Log in to see durable locks"),
+          "#locks")
+    become("bob")
+    check("does_not_call_the_store_empty", window.shows("#largest", "no keys that you may read")
+          and window.shows("#busiest", "keys that you may read")
+          and window.shows("#locks", "none that you may read"), "#largest")
+    for address, selector in (("#search?prefix=k", "#found"), ("#activity", "#slow"),
+                              ("#leases", "#leases")):
+        window.go(address)
+        check(f"nor_the_list_{selector[1:]}", window.shows(selector, "that you may read"))
+    window.click("#logout")
+
+
+def outage(members, root):
+    """Only the page sends requests while the cluster has no quorum."""
+    become("root")
+    window.go("#key?key=k")
+    window.shows("pre", "a value")
+    was_slow = any(int(one["total_us"]) >= 10**6  # a busy machine has delayed the preparations
+                   for one in root.must("maintenance/activity").get("slow_requests", []))
+    kill(members, 1, 2)
+    window.shows("#verdict", "No majority")
+    window.go("#users")
+    check("says_why_a_view_is_missing", window.shows("#trouble", "not connected to a majority"))
+    window.click("#logout")
+    log_in("root")
+    check("says_that_a_login_needs_a_quorum",
+          window.shows("#refusal", "A login needs a quorum.*not connected to a majority")
+          and "a value" not in window.value("$('main').textContent"))
+    for index in (1, 2):
+        members.start(index)
+    become("root")
+    for tab in ("overview", "keys", "activity", "locks"):
+        window.go(f"#{tab}")
+        check(f"does_not_warn_of_its_own_requests_in_{tab}", window.shows(
+            "#verdict", "a request took" if was_slow else "^All is well"))
+
+
+def behind_a_proxy(members):
+    if not shutil.which("nginx"):
+        suite.skip("the_page_blames_no_proxy", "no nginx: tools/unpack.sh nginx")
+        return
+    url = start_nginx(SCRATCH, f"location /tenure/ {{ proxy_pass http://{members.endpoint(0)}/; }}")
+    window.open(f"{url}/tenure/")
+    window.shows("#members", "n1")
+    kill(members, 0)
+    check("blames_no_proxy", window.shows("#verdict.bad", "^The proxy can't reach the member")
+          and not re.search("nginx|must pass", window.text("body")))
+
+
+def logins_and_outages(members):
+    members.wait_ready()
+    anonymous = logins.Caller(members.client_ports[0])
+    logins.add_users(anonymous)
+    anonymous.must("kv/put", key=logins.b64("k"), value=logins.b64("a value"))
+    anonymous.must("auth/enable")
+    root = anonymous.log_in("root")
+    without_rights(f"http://{members.endpoint(0)}")
+    outage(members, root)
+    behind_a_proxy(members)
+    kill(members, 0, 1, 2)
+
+
+def main():
+    global window
+    program = browser.find()
+    if program is None:
+        suite.skip("the_page_shows_outages", "no Chromium with chromedriver here")
+        return
+    with_tables = start_cluster("locks", f"--table=names={LEASE_S}s", "--table=jobs=2s",
+                                "--table=leader=1s")
+    with_logins = start_cluster("logins", "--lease=1s")
+    window = Console(program, SCRATCH / "browser")
+    try:
+        window.pretend(1280, "light")
+        logins_and_outages(with_logins)
+        locks(with_tables)
+        errors = [error for error in window.errors() if error.get("source") != "network"]
+        suite.check("its_script_has_no_errors", not errors, errors)
+    finally:
+        window.close()
+
+
+window = None
+cluster.play(main, suite, SCRATCH)

@@ -1,0 +1,234 @@
+/* F5: where the fencing tokens of a new cluster begin. A member of the simulated world that has no
+ * date at all stands for one of a release without that rule. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "common/node_base/date_floor.h"
+#include "sim/world/world_date.h"
+#include "support/cluster_story.h"
+
+#define DAY (86400 * TN_SECOND)
+#define TODAY TN_WORLD_FIRST_DATE_NS
+#define INVALID TN_SECOND
+#define OLD_RELEASE 0
+
+static struct story story;
+static uint64_t last_token;
+
+static void note_token(void *context, const struct tn__sight *sight)
+{
+    (void)context;
+    if (sight->kind == TN_SIGHT_LEASE && sight->lease->kind == TN_NOTICE_OPENED) {
+        last_token = sight->lease->token;
+    }
+}
+
+/* No group is opened, so the only lease messages are those for a test's names. */
+static void begin(uint32_t founders, const uint64_t *dates_ns)
+{
+    story_begin_unjudged(&story, founders, 1);
+    for (uint32_t i = 0; i < founders; i++) {
+        story.world->options.dates_ns[i] = dates_ns[i];
+    }
+    tn__world_observe(story.world, note_token, NULL);
+}
+
+static void start(uint32_t member)
+{
+    assert_int_equal(tn__world_start(story.world, member), TN_OK);
+    tn__world_keep_connections(story.world);
+    story_pass(&story, 2 * TN_SECOND);
+}
+
+static void crash(uint32_t member)
+{
+    tn__world_crash(story.world, member, TN_SIM_DISK_LOSE_ALL, 0);
+}
+
+static uint64_t take_token(uint32_t member)
+{
+    static uint32_t names;
+    char name[16];
+    snprintf(name, sizeof(name), "n%u", names++);
+    last_token = 0;
+    tn__world_ask(story.world, member, TN_REQUEST_ACQUIRE, name);
+    story_pass(&story, 3 * TN_SECOND);
+    assert_int_not_equal(last_token, 0);
+    return last_token;
+}
+
+static void expect_date(uint32_t member, uint64_t date_ns)
+{
+    assert_in_range(take_token(member), tn__date_floor(date_ns),
+                    tn__date_floor(date_ns + story.world->now));
+}
+
+static void F5_a_single_member_begins_at_its_date(void **state)
+{
+    (void)state;
+    begin(1, (uint64_t[]){TODAY});
+    start(0);
+    expect_date(0, TODAY);
+    story_end(&story);
+
+    begin(1, (uint64_t[]){INVALID});
+    start(0);
+    assert_true(take_token(0) < TN_DATED_COUNTER_MIN);
+    story_end(&story);
+}
+
+/* Afterwards the odd founder must make a majority with either other one. */
+static void F5_one_founder_of_three_does_not_move_the_cluster(void **state)
+{
+    (void)state;
+    const uint64_t odd_dates[] = {TODAY - 900 * DAY, TODAY + 9000 * DAY, INVALID, OLD_RELEASE};
+    for (uint32_t i = 0; i < 12; i++) {
+        uint32_t odd = i % 3;
+        uint64_t dates_ns[] = {TODAY, TODAY, TODAY};
+        dates_ns[odd] = odd_dates[i / 3];
+        begin(3, dates_ns);
+        for (uint32_t member = 0; member < 3; member++) {
+            start(member);
+        }
+        crash((odd + 1) % 3);
+        expect_date((odd + 2) % 3, TODAY);
+        expect_date(odd, TODAY);
+        story_end(&story);
+    }
+}
+
+static void F5_a_late_founder_makes_a_majority_with_one_other(void **state)
+{
+    (void)state;
+    const uint64_t late_dates[] = {TODAY + 300 * DAY, INVALID};
+    for (uint32_t i = 0; i < 2; i++) {
+        begin(3, (uint64_t[]){TODAY, TODAY, late_dates[i]});
+        start(0);
+        start(1);
+        expect_date(0, TODAY);
+        crash(0);
+        start(2);
+        expect_date(1, TODAY);
+        expect_date(2, TODAY);
+        story_end(&story);
+    }
+}
+
+static void F5_a_floor_outlives_a_restart_before_the_others_come(void **state)
+{
+    (void)state;
+    begin(3, (uint64_t[]){TODAY, TODAY, TODAY});
+    start(0);
+    crash(0);
+    start(0);
+    start(1);
+    expect_date(1, TODAY);
+    story_end(&story);
+}
+
+static void F5_a_running_cluster_does_not_move(void **state)
+{
+    (void)state;
+    begin(3, (uint64_t[]){OLD_RELEASE, OLD_RELEASE, TODAY});
+    start(0);
+    start(1);
+    for (uint32_t member = 0; member < 2; member++) {
+        crash(member);
+        story.world->options.dates_ns[member] = TODAY; /* it is upgraded */
+        start(member);
+    }
+    start(2);
+    for (uint32_t member = 0; member < 3; member++) {
+        assert_true(take_token(member) < TN_DATED_COUNTER_MIN);
+    }
+    story_end(&story);
+}
+
+static bool is_parted;
+
+static bool are_parted(void *context, uint32_t member, uint32_t other)
+{
+    (void)context;
+    return is_parted && member != other;
+}
+
+static void F5_an_attempt_from_before_the_founders_met_gets_no_small_token(void **state)
+{
+    (void)state;
+    begin(2, (uint64_t[]){TODAY, TODAY});
+    story.world->hooks.are_parted = are_parted;
+    is_parted = true;
+    start(0);
+    start(1);
+    last_token = 0;
+    tn__world_ask(story.world, 0, TN_REQUEST_ACQUIRE, "early");
+    story_pass(&story, STORY_STEP_NS);
+    is_parted = false;
+    tn__world_keep_connections(story.world);
+    story_pass(&story, 3 * TN_SECOND);
+    assert_true(last_token > tn__date_floor(TODAY));
+    story_end(&story);
+}
+
+static tn_time lossy_until;
+
+static void lose_at_first(void *context, struct tn__world_frame *frame)
+{
+    (void)context;
+    if (story.world->now < lossy_until) {
+        tn__world_drop_frame(story.world, frame);
+    } else {
+        tn__world_plan_frame(story.world, frame, story.world->now + TN_MILLISECOND);
+    }
+}
+
+static void F5_an_old_founder_follows_although_the_first_frames_are_lost(void **state)
+{
+    (void)state;
+    begin(3, (uint64_t[]){OLD_RELEASE, TODAY, TODAY});
+    story.world->hooks.sent = lose_at_first;
+    lossy_until = story.world->now + 5 * TN_SECOND;
+    for (uint32_t member = 0; member < 3; member++) {
+        start(member);
+    }
+    story_pass(&story, 2 * TN_SECOND);
+    crash(2);
+    expect_date(1, TODAY);
+    story_end(&story);
+}
+
+static void F5_members_that_join_follow(void **state)
+{
+    (void)state;
+    begin(1, (uint64_t[]){TODAY});
+    story.world->options.dates_ns[1] = TODAY + 9000 * DAY;
+    start(0);
+    uint32_t first = story_join(&story, "b");
+    uint32_t second = story_join(&story, "c"); /* of the old release */
+    story_await_voters(&story, 3);
+    crash(0);
+    story_pass(&story, 2 * TN_SECOND);
+    expect_date(first, TODAY);
+    expect_date(second, TODAY);
+    story_end(&story);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(F5_a_single_member_begins_at_its_date),
+        cmocka_unit_test(F5_one_founder_of_three_does_not_move_the_cluster),
+        cmocka_unit_test(F5_a_late_founder_makes_a_majority_with_one_other),
+        cmocka_unit_test(F5_a_floor_outlives_a_restart_before_the_others_come),
+        cmocka_unit_test(F5_a_running_cluster_does_not_move),
+        cmocka_unit_test(F5_an_attempt_from_before_the_founders_met_gets_no_small_token),
+        cmocka_unit_test(F5_an_old_founder_follows_although_the_first_frames_are_lost),
+        cmocka_unit_test(F5_members_that_join_follow),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,366 @@
+/* The descriptors of a lock, its end by any thread, its guard, its margin, and its outer locks. */
+#define _GNU_SOURCE
+#include <sys/eventfd.h>
+#include <sys/timerfd.h>
+
+#include "client/public/client_internal.h"
+#include "unit/client/public/scripted_client.h"
+
+#define TENURED "200 {'drift_ppm':0,'tables':[{'name':'first'}]}"
+#define BLOCKER "{'key':'<n/1>','lease':'1','create_revision':'3'}"
+#define DELETION "{'result':{'events':[{'type':'DELETE','kv':{'key':'<n/1>'}}]}}"
+
+static struct tn_lock *lock;
+static struct tn__scope scope; /* of the last perform() */
+
+static bool is_readable(int descriptor)
+{
+    return poll_really(&(struct pollfd){.fd = descriptor, .events = POLLIN}, 1, 0) == 1;
+}
+
+static int perform(tn__performer *performer, struct tn_operation operation)
+{
+    struct tn_result result = {0};
+    scope = tn__scope_of(client, tn__why_begin(WHY));
+    int error = performer(&scope, &operation, &result);
+    lock = result.lock != NULL ? result.lock : lock;
+    return error;
+}
+
+#define LOCK(...) perform(tn__perform_lock, (struct tn_operation){.key = "n", __VA_ARGS__})
+#define RELEASE(which) perform(tn__perform_release, (struct tn_operation){.lock = (which)})
+
+static void take_plain(const char *const *options)
+{
+    SERVE("a POST /v1/acquire *", GRANTED(",'table':'first'"));
+    SERVE("a GET /v1/durable*", "200 {}");
+    OK(LOCK(.options = options));
+    await_thread();
+}
+
+static void serve_key(const char *status, const char *queue)
+{
+    SERVE("a GET /v1/status", status);
+    SERVE("a POST /v3/lease/grant *", "200 {'TTL':'8'}");
+    SERVE("a POST /v3/kv/txn *", "200 {" AT(7) "}");
+    SERVE("a POST /v3/kv/txn *", queue);
+}
+
+static void take_durable(void)
+{
+    serve_key("404 page", QUEUE_OF(""));
+    OK(LOCK(.options = LIST("durable")));
+    await_thread();
+}
+
+static void close_lock(struct tn_lock *which)
+{
+    SERVE("a POST /v*/re*", "200 {}");
+    OK(tn_lock_close(which, WHY));
+}
+
+/* ---- Descriptors and connections ------------------------------------------------------------- */
+
+/* Without those of the servers. */
+static int count_own_descriptors(void)
+{
+    int peers_count = (int)strlen(open_connections());
+    return count_descriptors() - peers_count;
+}
+
+static void each_held_lock_keeps_one_descriptor(void **state)
+{
+    (void)state;
+    for (int is_durable = 0; is_durable < 2; is_durable++) {
+        struct tn_lock *locks[4];
+        REOPEN("endpoints=a:1");
+        int idle = count_own_descriptors() + 1; /* the pool has one connection */
+        for (int i = 0; i < 4; i++) {
+            is_durable ? take_durable() : take_plain(NULL);
+            locks[i] = lock;
+            for (int ms = 0; count_own_descriptors() != idle + i + 1; ms++) { /* its first turn */
+                assert_true(ms < REAL_PATIENCE_MS);
+                usleep(1000);
+            }
+        }
+        assert_int_equal(tn_lock_fd(lock), tn_lock_fd(lock));
+        assert_int_equal(count_own_descriptors(), idle + 5);
+        for (int i = 0; i < 4; i++) {
+            close_lock(locks[i]);
+        }
+    }
+}
+
+static void without_a_free_descriptor_the_timer_replaces_an_idle_connection(void **state)
+{
+    (void)state;
+    take_plain(NULL);
+    pthread_mutex_lock(&network_mutex); /* each accept() of the servers reserves a descriptor */
+    struct rlimit limit = limit_descriptors(0);
+    int timer = tn_lock_fd(lock);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
+    pthread_mutex_unlock(&network_mutex);
+    assert_true(timer >= 0 && !is_readable(timer));
+    close_lock(lock);
+}
+
+static void a_renewal_borrows_the_connection_of_the_calls(void **state)
+{
+    (void)state;
+    struct tn_pair *pair;
+    take_plain(NULL);
+    SERVE("a#2 POST /v1/renew *", RENEWED);
+    await_thread();
+    SERVE("a#2 POST /v3/kv/range *", "200 {}");
+    FAILS(tn_client_get(client, "k", 0, &pair, WHY), NOT_FOUND, "*");
+    close_lock(lock);
+}
+
+static void a_late_renewal_keeps_its_connection(void **state)
+{
+    (void)state;
+    SERVE("a POST /v1/acquire *", GRANTED(",'adoptable':true"));
+    SERVE("a GET /v1/durable*", "200 {}");
+    OK(LOCK(.count = 0));
+    SERVE_AFTER(850, "a#2 POST /v1/renew *", "200 {'valid_ms':8000,'adoptable':true}");
+    SERVE("a#3 GET /livez", "HANG"); /* the adoption yields to the late answer */
+    SERVE("a#2 POST /v1/renew *", RENEWED);
+    await_thread();
+    close_lock(lock);
+}
+
+static void a_session_serves_the_next_call_only_if_it_has_ended(void **state)
+{
+    (void)state;
+    take_plain(NULL);
+    SERVE("a POST /v1/release *", "200 {}");
+    PUSH(0, "END");
+    OK(tn_lock_close(lock, WHY));
+    assert_string_equal(open_connections(), "aa");
+    take_plain(NULL);
+    close_lock(lock);
+    assert_string_equal(open_connections(), "a");
+}
+
+static void a_release_cuts_a_renewal_short(void **state)
+{
+    (void)state;
+    for (int is_durable = 0; is_durable < 2; is_durable++) {
+        is_durable ? take_durable() : take_plain(NULL);
+        SERVE("a POST /v*", "HANG");
+        await_thread();
+        close_lock(lock); /* the clock stands still, so no timeout ends the renewal */
+    }
+}
+
+static void a_durable_wait_leaves_its_connection_if_the_member_ends_the_watch(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *status, *request, *answer, *connections;
+    } rows[] = {
+        {TENURED, "a POST /v3/watch *'once':true*",
+         "RAW HTTP/1.1 200 OK\r\nContent-Length: 62\r\n\r\n" DELETION "\n", "aa"},
+        {TENURED, "a POST /v3/watch *", "STREAM " DELETION "\n", "a"},
+        {"404 page", "a POST /v3/watch {'create_request':{'key':'<n/1>','start_revision'*",
+         "STREAM " DELETION "\n", "a"},
+    };
+    for (size_t i = 0; i < 3; i++) {
+        REOPEN("endpoints=a:1");
+        serve_key(rows[i].status, QUEUE_OF(BLOCKER));
+        SERVE(rows[i].request, rows[i].answer);
+        SERVE("a POST /v3/kv/txn *", QUEUE_OF(""));
+        if (i < 2) {
+            SERVE("a GET /v1/plain*", "200 {}");
+        }
+        OK(LOCK(.options = LIST("durable"), .timeout_ns = TN_TIME_NEVER));
+        close_lock(lock);
+        assert_string_equal(open_connections(), rows[i].connections);
+    }
+}
+
+/* ---- The end --------------------------------------------------------------------------------- */
+
+static void *release_beside(void *error)
+{
+    struct tn__scope own = tn__scope_of(client, (struct tn__why){0});
+    struct tn_result result = {0};
+    *(int *)error = tn__perform_release(&own, &(struct tn_operation){.lock = lock}, &result);
+    return NULL;
+}
+
+static void each_thread_that_ends_a_lock_gets_the_outcome_of_one_release(void **state)
+{
+    (void)state;
+    pthread_t threads[4];
+    int errors[4];
+    take_durable();
+    SERVE("a POST /v3/lease/revoke *", DENIED);
+    for (int i = 0; i < 4; i++) {
+        assert_int_equal(pthread_create(&threads[i], NULL, release_beside, &errors[i]), 0);
+    }
+    FAILS(tn_lock_close(tn__lock_retain(lock), WHY), UNKNOWN, "no member has confirmed*");
+    for (int i = 0; i < 4; i++) {
+        assert_int_equal(pthread_join(threads[i], NULL), 0);
+        assert_int_equal(errors[i], TN_ERROR_UNKNOWN);
+    }
+    FAILS(RELEASE(lock), UNKNOWN, "no member has confirmed*");
+    tn__lock_drop(lock);
+}
+
+static void an_ended_lock_is_not_held_and_keeps_its_guard(void **state)
+{
+    (void)state;
+    struct tn_guard guard;
+    char key[32];
+    take_durable();
+    tn__lock_stop(lock);
+    assert_true(!tn_lock_held(lock, NULL, NULL) && is_readable(tn_lock_fd(lock)));
+    SERVE("a POST /v3/lease/revoke *", "200 {}");
+    OK(RELEASE(lock));
+    tn_client_close(client);
+    client = NULL;
+    OK(tn_lock_guard(lock, &guard, WHY));
+    OK(tn_lock_close(lock, WHY));
+    snprintf(key, sizeof(key), "n/%llx", (unsigned long long)guard.lease);
+    assert_true(guard.token == 7 && guard.lease != 0);
+    assert_string_equal(guard.key, key);
+    FAILS(tn_lock_guard(NULL, &guard, WHY), INVALID, "*");
+}
+
+static void a_wait_ends_by_the_cancellation_of_its_own_scope(void **state)
+{
+    (void)state;
+    const atomic_bool is_cancelled = true;
+    struct tn__scope own = {client, eventfd(1, 0), &is_cancelled, tn__why_begin(WHY), ""};
+    struct tn_result result = {0};
+    FAILS(tn__perform_lock(&own, &(struct tn_operation){.key = "n"}, &result), CANCELLED, "*");
+    close(own.cancel);
+}
+
+static void a_refusal_has_its_name_in_the_api(void **state)
+{
+    (void)state;
+    SERVE("a POST /v1/acquire {'name':'n',*", OWN_ERROR(403, "forbidden"));
+    FAILS(perform(tn__perform_lock, (struct tn_operation){.key = "no", .key_bytes = 1}), DENIED,
+          "*");
+    assert_string_equal(scope.code, "forbidden");
+    SERVE("a GET /v1/status", TENURED);
+    SERVE("a POST /v3/lease/grant *", DENIED);
+    SERVE("a POST /v3/lease/revoke *", "200 {}");
+    FAILS(LOCK(.options = LIST("durable")), DENIED, "*permission denied");
+    assert_string_equal(scope.code, "forbidden");
+    FAILS(LOCK(.key_bytes = 2), INVALID, "*zero byte");
+}
+
+/* ---- The margin ------------------------------------------------------------------------------ */
+
+static void with_until_deadline_a_renewal_in_the_margin_keeps_the_lock(void **state)
+{
+    (void)state;
+    struct itimerspec timer;
+    tn_time deadline;
+    take_plain(LIST("margin=2s", "until-deadline"));
+    assert_int_equal(timerfd_gettime(tn_lock_fd(lock), &timer), 0);
+    time_t seconds_until_margin = timer.it_value.tv_sec;
+    pthread_mutex_lock(&network_mutex); /* the machine is suspended */
+    simulated_now += 6500 * MS;
+    network.steps[network.steps_count++] =
+        (struct step){expand("a POST /v1/renew *"), expand(RENEWED), 0};
+    pthread_mutex_unlock(&network_mutex);
+    await_thread();
+    assert_true(tn_lock_held(lock, NULL, &deadline));
+    assert_true(deadline > tn_client_now() + 7000 * MS);
+    assert_int_equal(timerfd_gettime(tn_lock_fd(lock), &timer), 0);
+    assert_true(timer.it_value.tv_sec <= seconds_until_margin); /* it was not set again */
+
+    PUSH(0, "{'event':'ending','reason':'forced'}\n");
+    await_thread();
+    pass_time((int)((deadline - tn_client_now()) / MS) - 1);
+    assert_true(tn_lock_held(lock, NULL, NULL));
+    pass_time(2);
+    assert_false(tn_lock_held(lock, NULL, NULL));
+    SERVE("a POST /v1/release *", "200 {}");
+    FAILS(RELEASE(lock), NOT_OWNER, "*an operator has*");
+    FAILS(tn_lock_close(lock, WHY), NOT_OWNER, "*an operator has*");
+}
+
+/* ---- Outer locks ----------------------------------------------------------------------------- */
+
+static void a_durable_lock_does_not_wait_for_an_outer_lock_that_is_held(void **state)
+{
+    (void)state;
+    take_plain(NULL);
+    struct tn_lock *outer = lock;
+    FAILS(LOCK(.outer = &outer, .count = 1), INVALID, "each outer lock must be a durable lock*");
+    FAILS(LOCK(.count = 1), INVALID, "each outer lock*");
+    serve_key(TENURED, QUEUE_OF(""));
+    OK(LOCK(.options = LIST("durable"), .outer = &outer, .count = 1));
+    close_lock(lock);
+
+    tn__lock_stop(outer);
+    REOPEN("endpoints=a:1");
+    serve_key(TENURED, QUEUE_OF(""));
+    SERVE("a GET /v1/plain?name=n", "200 {}");
+    OK(LOCK(.options = LIST("durable"), .outer = &outer, .count = 1));
+    close_lock(lock);
+    close_lock(outer);
+}
+
+static void a_plain_lock_does_not_wait_for_the_key_of_its_outer_lock(void **state)
+{
+    (void)state;
+    take_durable();
+    struct tn_lock *outer = lock;
+    SERVE("a GET /v1/who*", "200 {'table':'first'}");
+    SERVE("a POST /v1/acquire *", GRANTED(""));
+    SERVE("a GET /v1/durable*", "200 {'in_use':true}");
+    SERVE("a POST /v3/kv/range *", "200 {'kvs':[{'key':'<n/1>','lease':1,'create_revision':7}]}");
+    OK(LOCK(.outer = &outer, .count = 1));
+    close_lock(lock);
+    close_lock(outer);
+}
+
+static void stop_lock(const char *text, void *data)
+{
+    (void)text;
+    tn__lock_stop(data);
+}
+
+static void a_lock_is_given_back_if_its_outer_lock_has_ended_during_the_wait(void **state)
+{
+    (void)state;
+    take_plain(NULL);
+    struct tn_lock *outer = lock;
+    tn_client_close(client);
+    OK(tn_client_open(LIST("endpoints=a:1"), stop_lock, outer, &client, WHY));
+    serve_key(TENURED, QUEUE_OF("{'key':'<n/1>','lease':'2','create_revision':'3'}")); /* warns */
+    SERVE("a POST /v3/watch *", "STREAM " DELETION "\n");
+    SERVE("a POST /v3/kv/txn *", QUEUE_OF(""));
+    SERVE("a POST /v3/lease/revoke *", "200 {}");
+    FAILS(LOCK(.options = LIST("durable"), .timeout_ns = TN_SECOND, .outer = &outer, .count = 1),
+          NOT_OWNER, "the outer lock 'n' has ended during the wait");
+    close_lock(outer);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        WITH_CLIENT(each_held_lock_keeps_one_descriptor),
+        WITH_CLIENT(without_a_free_descriptor_the_timer_replaces_an_idle_connection),
+        WITH_CLIENT(a_renewal_borrows_the_connection_of_the_calls),
+        WITH_CLIENT(a_late_renewal_keeps_its_connection),
+        WITH_CLIENT(a_session_serves_the_next_call_only_if_it_has_ended),
+        WITH_CLIENT(a_release_cuts_a_renewal_short),
+        WITH_CLIENT(a_durable_wait_leaves_its_connection_if_the_member_ends_the_watch),
+        WITH_CLIENT(each_thread_that_ends_a_lock_gets_the_outcome_of_one_release),
+        WITH_CLIENT(an_ended_lock_is_not_held_and_keeps_its_guard),
+        WITH_CLIENT(a_wait_ends_by_the_cancellation_of_its_own_scope),
+        WITH_CLIENT(a_refusal_has_its_name_in_the_api),
+        WITH_CLIENT(with_until_deadline_a_renewal_in_the_margin_keeps_the_lock),
+        WITH_CLIENT(a_durable_lock_does_not_wait_for_an_outer_lock_that_is_held),
+        WITH_CLIENT(a_plain_lock_does_not_wait_for_the_key_of_its_outer_lock),
+        WITH_CLIENT(a_lock_is_given_back_if_its_outer_lock_has_ended_during_the_wait),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
