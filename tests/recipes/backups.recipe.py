@@ -95,9 +95,14 @@ def members_make_backups_by_themselves(world):
     go_back(world, saved, world.members[:1])
 
 
+def back_up_restored_cluster(world):
+    world.sh(world.members[0], "mv /backups/store /backups/former\n" +
+             BACKUP.block("tenure backup /backups/store"))
+
+
 def members_with_a_list_restore_the_same_backup_on_each_machine(world):
     saved = list(world.traffic.acknowledged)
-    world.sh(world.members[0], BACKUP.block("tenure backup /backups/store"))
+    back_up_restored_cluster(world)
     listed = ",".join(f"{host.short}={host.name}:2380" for host in world.members)
     for host in world.members:
         world.set(host, "TENURED_JOIN", None)
@@ -110,7 +115,7 @@ def members_with_a_list_restore_the_same_backup_on_each_machine(world):
 def different_restores_are_refused_and_one_restore_is_enough(world):
     first, second, _ = world.members
     saved, since = list(world.traffic.acknowledged), len(world.log(first))
-    world.sh(first, BACKUP.block("tenure backup /backups/store"))
+    back_up_restored_cluster(world)
     start_restored(world, saved, {first: "", second: f"--bump-revision {2 * BUMP}"})
     world.await_log(first, "the restores differ", since)
     for host in world.members:

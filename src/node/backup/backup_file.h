@@ -116,6 +116,9 @@ struct tn__backup_reader {
     uint8_t bytes[1U << 16];
 };
 
+/* Are these the first bytes of a backup of any kind, or of a snapshot? It may be damaged. */
+bool tn__backup_has_magic(struct tn__span start);
+
 /* Is this a regular file that begins like the backup of a group? */
 bool tn__backup_is_of_group(const char *path);
 

@@ -189,6 +189,14 @@ static int finish_snapshot(struct tn__backup_reader *reader)
 
 /* ---- Reading --------------------------------------------------------------------------------- */
 
+bool tn__backup_has_magic(struct tn__span start)
+{
+    struct tn__backup_check check = {0};
+    memcpy(check.head, start.at,
+           start.count < sizeof(check.head) ? start.count : sizeof(check.head));
+    return is_of_tenure(&check) || is_snapshot(&check);
+}
+
 bool tn__backup_is_of_group(const char *path)
 {
     struct tn__backup_check check = {0};

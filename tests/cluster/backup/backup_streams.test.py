@@ -101,10 +101,10 @@ def keeps_pipes_and_links(store, whole):
         status, _, err = store.tenure("backup", link, *ROOT)
         suite.check(f"a_link_to_{name}_stays",
                     status == 0 and link.is_symlink() and is_same(target.read_bytes(), whole), err)
-        target.write_bytes(b"earlier")
+        target.write_bytes(whole[:100])
     status, _, err = store.tenure("backup", link)
     suite.check("a_failure_leaves_the_file_behind_a_link",
-                status != 0 and target.read_bytes() == b"earlier", err)
+                status != 0 and target.read_bytes() == whole[:100], err)
     (SCRATCH / "loop").symlink_to("loop")
     status, _, err = store.tenure("backup", SCRATCH / "loop", *ROOT)
     suite.check("a_loop_of_links_is_refused", status == 1 and "symbolic links" in err, err)

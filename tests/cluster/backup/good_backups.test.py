@@ -3,6 +3,7 @@
 import base64
 import http.server
 import json
+import os
 import pathlib
 import shutil
 import signal
@@ -73,6 +74,57 @@ def lost_directory() -> None:
     store.stop()
 
 
+def other_files() -> None:
+    store = Store(SCRATCH, "f").start().wait_open()
+    file = SCRATCH / "other.file"
+    for name, content in ("a_text", b"root:x:0:0\n" * 100), ("one_byte", b"\n"):
+        file.write_bytes(content)
+        status, _, err = store.tenure("backup", file)
+        suite.check(f"{name}_is_not_replaced", status == 1 and "no backup" in err and
+                    "another name" in err and file.read_bytes() == content, err)
+    whole = store.tenure("backup", "-")[1]
+    for name, content in (("an_empty_file", b""), ("a_truncated_backup", whole[:10]),
+                          ("a_damaged_backup", whole[:-1] + bytes([whole[-1] ^ 1])),
+                          ("a_snapshot", bytes(16) + bytes.fromhex("edda0ced") + bytes(4096))):
+        file.write_bytes(content)
+        status, _, err = store.tenure("backup", file)
+        suite.check(f"{name}_is_replaced", status == 0 and keys_in(file) == 0, err)
+    store.stop()
+
+
+def other_clusters() -> None:
+    file = SCRATCH / "nightly.backup"
+    try:
+        os.setxattr(SCRATCH, "user.probe", b"")
+    except OSError as error:
+        suite.skip("backups_of_other_clusters", f"no extended attributes: {error}")
+        return
+    first = Store(SCRATCH, "first").start().wait_open()
+    for key in "one", "two":
+        first.put(key)
+        status, _, err = first.tenure("backup", file)
+    suite.check("a_cluster_replaces_its_own_backup", status == 0 and keys_in(file) == 2, err)
+    first.stop()
+    good = file.read_bytes()
+    other = Store(SCRATCH, "other", "--cluster", "other")
+    restored = Store(SCRATCH, "restored")
+    done = tenure("restore", file, "--name", restored.name, "--data-dir", restored.directory)
+    assert done[0] == 0, done
+    for store in other, restored:
+        store.start().wait_open()
+        for key in "abcd":
+            store.put(key)
+        status, _, err = store.tenure("backup", file)
+        suite.check(f"the_{store.name}_cluster_does_not_replace_it",
+                    status == 1 and "another cluster" in err and "aside" in err and
+                    file.read_bytes() == good, err)
+    file.write_bytes(restored.tenure("backup", "-")[1])
+    status, _, err = restored.tenure("backup", file)
+    suite.check("the_id_does_not_count_for_a_copy_onto_the_file", status == 0, err)
+    for store in other, restored:
+        store.stop()
+
+
 def lost_quorum() -> bytes:
     """Returns a backup."""
     folder, file, own = SCRATCH / "quorum", SCRATCH / "good.backup", SCRATCH / "own.backup"
@@ -141,6 +193,8 @@ def load_balancer(stale: bytes) -> None:
 
 def main() -> None:
     lost_directory()
+    other_files()
+    other_clusters()
     load_balancer(lost_quorum())
 
 

@@ -161,8 +161,8 @@ static int report_unconfirmed(struct tn__tool *tool, json_t *refusal)
 }
 
 /* A member without a quorum sends its backup all the same, as in etcd. So a linearizable read finds
- * the revision that the backup must reach. */
-static int read_revision(struct tn__tool *tool, int64_t *revision)
+ * the revision that the backup must reach, and the cluster's id. */
+static int read_header(struct tn__tool *tool, int64_t *revision, uint64_t *cluster)
 {
     struct tn__call_answer answer;
     struct tn__call_failure failure;
@@ -179,7 +179,9 @@ static int read_revision(struct tn__tool *tool, int64_t *revision)
     if (answer.status != 200) {
         return report_unconfirmed(tool, answer.json);
     }
-    *revision = tn__json_integer(json_object_get(answer.json, "header"), "revision");
+    const json_t *header = json_object_get(answer.json, "header");
+    *revision = tn__json_integer(header, "revision");
+    *cluster = strtoull(tn__json_text(header, "cluster_id", "0"), NULL, 10);
     json_decref(answer.json);
     return TN_CMD_DONE;
 }
@@ -235,7 +237,7 @@ static int fetch(struct tn__tool *tool, struct tn__output *output)
     struct download download = {tool, output, 0};
     const struct tn__backup_sink sink = {&download, add_unless_stale, tn__output_sink(output).left};
     if (!tn__flag_switch(&tool->options, "serializable")) {
-        status = read_revision(tool, &download.latest);
+        status = read_header(tool, &download.latest, &output->cluster);
     }
     return status == TN_CMD_DONE ? tn__backup_fetch(tool, &sink) : status;
 }

@@ -9,14 +9,21 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "cmd/common/cmd_progress.h"
 #include "common/base/bytes.h"
 #include "common/node_os/file_owner.h"
+#include "common/os/journal.h"
 
 #define MAY_BE_LOST                                                                                \
     "If data was lost, restore the former backup. Otherwise choose another name, or move it aside"
+
+/* Its value is the cluster's id and the backup's revision. A copy onto the file keeps the
+ * attribute, so it counts only while the file has that revision. */
+#define CLUSTER_ATTRIBUTE "user.tenure.cluster"
+#define CLUSTER_ATTRIBUTE_BYTES 16
 
 static int fail(const struct tn__output *output, const char *reason)
 {
@@ -167,17 +174,51 @@ int64_t tn__backup_peek_revision(struct tn__span start)
     return is_of_store ? (int64_t)tn__get_u64(start.at + 16) : 0;
 }
 
-/* 0: the file is no backup of the store, or can't be read. */
-static int64_t read_revision(const char *path)
+struct former_file {
+    bool is_foreign;  /* it is neither empty nor a backup */
+    int64_t revision; /* 0: it is no backup of the store */
+    uint64_t cluster; /* 0: unknown */
+};
+
+/* False: errno has the reason. */
+static bool read_former(const char *path, struct former_file *former)
 {
     uint8_t head[TN_BACKUP_HEAD_BYTES];
+    uint8_t value[CLUSTER_ATTRIBUTE_BYTES];
     int file = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (file < 0) {
-        return 0;
+        return false;
     }
+    bool has_value =
+        fgetxattr(file, CLUSTER_ATTRIBUTE, value, sizeof(value)) == CLUSTER_ATTRIBUTE_BYTES;
     ssize_t count = read(file, head, sizeof(head));
+    int error = errno;
     close(file);
-    return tn__backup_peek_revision((struct tn__span){head, count > 0 ? (size_t)count : 0});
+    if (count < 0) {
+        errno = error;
+        return false;
+    }
+    const struct tn__span start = {head, (size_t)count};
+    *former = (struct former_file){.is_foreign = count > 0 && !tn__backup_has_magic(start),
+                                   .revision = tn__backup_peek_revision(start)};
+    if (has_value && (int64_t)tn__get_u64(value + 8) == former->revision) {
+        former->cluster = tn__get_u64(value);
+    }
+    return true;
+}
+
+/* The backup is good without the attribute, which some file systems can't store. */
+static void note_cluster(const struct tn__output *output, const char *path, int64_t revision)
+{
+    uint8_t value[CLUSTER_ATTRIBUTE_BYTES];
+    tn__put_u64(value, output->cluster);
+    tn__put_u64(value + 8, (uint64_t)revision);
+    if (lsetxattr(path, CLUSTER_ATTRIBUTE, value, sizeof(value), 0) != 0 && errno != ENOTSUP) {
+        tn__cmd_print(stderr,
+                      "%stenure: %s can't get its cluster's id as an attribute: %s. A backup of "
+                      "another cluster may replace it\n",
+                      tn__journal_stderr(TN_LEVEL_WARNING), output->name, strerror(errno));
+    }
 }
 
 int tn__output_check_former(const struct tn__output *output, int64_t revision)
@@ -191,14 +232,35 @@ int tn__output_check_former(const struct tn__output *output, int64_t revision)
                              "state may be older. Choose a new name",
                              output->name);
     }
-    int64_t former = read_revision(output->path);
-    if (former <= revision) {
-        return TN_CMD_DONE;
+    struct former_file former;
+    if (!read_former(output->path, &former)) {
+        return tn__tool_fail(output->tool, TN_CMD_FAILED, "output",
+                             "%s is not replaced, because it can't be read: %s. Choose another "
+                             "name, or move it aside",
+                             output->name, strerror(errno));
     }
-    return tn__tool_fail(output->tool, TN_CMD_FAILED, "conflict",
-                         "%s is not replaced: it has revision %lld, and the new backup only "
-                         "%lld. " MAY_BE_LOST,
-                         output->name, (long long)former, (long long)revision);
+    if (former.is_foreign) {
+        return tn__tool_fail(output->tool, TN_CMD_FAILED, "conflict",
+                             "%s is not replaced: it is no backup of tenure, and no snapshot of "
+                             "etcd. Choose another name, or move it aside",
+                             output->name);
+    }
+    if (former.revision > revision) {
+        return tn__tool_fail(output->tool, TN_CMD_FAILED, "conflict",
+                             "%s is not replaced: it has revision %lld, and the new backup only "
+                             "%lld. " MAY_BE_LOST,
+                             output->name, (long long)former.revision, (long long)revision);
+    }
+    if (former.cluster != 0 && output->cluster != 0 && former.cluster != output->cluster) {
+        return tn__tool_fail(output->tool, TN_CMD_FAILED, "conflict",
+                             "%s is not replaced: it is a backup of another cluster, with the id "
+                             "%llu, and this one has %llu. Correct --endpoints. A restore or a "
+                             "recovery also makes a new cluster: then move the former backup "
+                             "aside, or choose another name",
+                             output->name, (unsigned long long)former.cluster,
+                             (unsigned long long)output->cluster);
+    }
+    return TN_CMD_DONE;
 }
 
 bool tn__backup_read_summary(const char *path, struct tn__group_summary *summary)
@@ -340,6 +402,9 @@ static int finish_file(struct tn__output *output, struct tn__backup_head *head)
                  : head->is_of_group ? tn__backup_check_former_group(output->tool, output->name,
                                                                      output->path, unfinished)
                                      : tn__output_check_former(output, head->revision);
+    if (status == TN_CMD_DONE && output->cluster != 0) {
+        note_cluster(output, unfinished, head->revision);
+    }
     return status == TN_CMD_DONE ? status_of_file(output, tn__backup_file_finish(&output->file))
                                  : status;
 }

@@ -6,6 +6,10 @@
  *   a stream   is standard output, a named pipe, a device, or an open file such as /dev/fd/3. It is
  *              written directly, and verified while it is written.
  *
+ * A backup of the store does not contain its cluster's id, and release 0.9.0 refuses a header with
+ * another field. So a file gets the id as an extended attribute. Without that attribute, only the
+ * revision protects the file.
+ *
  * If the backup goes to standard output, everything else that the program prints goes to standard
  * error. Functions that return an int return the exit status, and have already reported any
  * failure.
@@ -25,6 +29,7 @@ struct tn__output {
     const struct tn__tool *tool;
     const char *name;  /* the path or "standard output", for error messages */
     bool keeps_former; /* no existing file is replaced. The caller may set it after the opening */
+    uint64_t cluster;  /* the store's id in etcd's API; 0: unknown. Likewise */
     uint64_t bytes;    /* bytes of the backup written so far */
     enum { TN_OUTPUT_CLOSED, TN_OUTPUT_FILE, TN_OUTPUT_STREAM } kind;
     char path[TN_OUTPUT_PATH_BYTES]; /* TN_OUTPUT_FILE: its path, with symbolic links resolved */
@@ -40,8 +45,8 @@ int tn__output_open(struct tn__output *output, const struct tn__tool *tool, cons
 /* The revision in the first bytes of a backup of the store; 0: they are of another file. */
 int64_t tn__backup_peek_revision(struct tn__span start);
 
-/* Fail if the file is to be kept, or is a backup with a higher revision. tn__output_finish() calls
- * it, too. */
+/* Fail if the file is to be kept, has other data than a backup, or is a backup of another cluster
+ * or with a higher revision. tn__output_finish() calls it, too. */
 int tn__output_check_former(const struct tn__output *output, int64_t revision);
 
 /* False: the file is no backup of a group, or can't be read. */
