@@ -130,7 +130,8 @@ def a_save_that_another_write_overtakes_is_refused(world, language):
 @GO.tests("A lock with fencing", "Connect to a cluster")
 @JAVA.tests("A lock with fencing", "Connect to a cluster")
 def the_write_of_a_paused_owner_is_refused(world, language):
-    world.sh(world.members[0], "tenure del /app/ --prefix; tenure del /locks/ --prefix\n"
+    world.sh(world.members[0], "tenure del /app/ --prefix --yes\n"
+                               "tenure del /locks/ --prefix --yes\n"
                                f"{language.certify}")
     shutil.copytree(world.members[0].path("app"), world.client.path(f"{language.name}/app"))
     world.sh(world.client, f"cd {language.name}\n{language.convert}")

@@ -189,8 +189,8 @@ static const struct tn__flags_command command_table[] = {
              "With --group the file has the state of that group of a program that embeds\n"
              "a member, with its files. --all-groups saves one group after the other, and not\n"
              "the store. Each group must be on one of the endpoints.\n\n"
-             "An existing FILE is replaced when the backup is complete. So is a FOLDER that is\n"
-             "empty, or has only such a backup. FILE may be a named pipe, a device, or - for\n"
+             "A complete backup replaces a FILE or FOLDER that is empty, or has an earlier\n"
+             "backup of the same cluster. FILE may be a named pipe, a device, or - for\n"
              "standard output. With --verify, - is standard input, and FILE may be a FOLDER.\n"},
     [TN_TOOL_RESTORE] =
         {.name = "restore",
@@ -272,7 +272,9 @@ static const struct tn__flags_command command_table[] = {
                      .example = "tenure del --prefix /app/cache/",
                      .arguments_min = 1,
                      .arguments_max = 1,
-                     .epilogue = "--guard refuses a prefix that covers the lock's own key, "
+                     .epilogue = "A prefix that is empty or covers a durable lock needs --yes.\n"
+                                 "So does one that the user may not read.\n"
+                                 "--guard refuses a prefix that covers the lock's own key, "
                                  "NAME/ID.\n" WRITE_STATUSES("no such key or lease")},
     [TN_TOOL_WATCH] = {.name = "watch",
                        .arguments = "KEY",
@@ -525,8 +527,11 @@ static const struct tn__flag option_table[] = {
             .commands = ON(TN_TOOL_RECOVER) | ON(TN_TOOL_GROUPS) | ON(TN_TOOL_BACKUP) |
                         ON(TN_TOOL_ROLLBACK)),
     TN_FLAG(SWITCH, "yes", "accept an empty prefix, which stands for all keys",
-            .has_no_variable = true,
-            .commands = ON(TN_TOOL_DEL) | ON(TN_TOOL_TXN) | ON(TN_TOOL_ROLE)),
+            .has_no_variable = true, .commands = ON(TN_TOOL_ROLE)),
+    TN_FLAG(SWITCH, "yes",
+            "delete a prefix even if it is empty, and so stands\n"
+            "for all keys, or if it covers a durable lock",
+            .has_no_variable = true, .commands = ON(TN_TOOL_DEL) | ON(TN_TOOL_TXN)),
     TN_FLAG(DURATION, "wait",
             "how long to wait for the lock. 0: do not wait,\nstatus 3 if it is locked [for ever]",
             .most = 365 * 86400 * TN_SECOND, .commands = ON(TN_TOOL_LOCK)),

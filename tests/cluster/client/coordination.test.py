@@ -217,7 +217,7 @@ def check_write():
         must("unlock", "--force", "--durable", "/locks/app/reporter")
         yield f"{language}_writes_nothing_after_its_lock", (
             program.finish("late\n") != 0 and state() == (report, True))
-        must("del", "--prefix", "/locks/app/reporter/")  # a failed program leaves it to expire
+        must("del", "--yes", "--prefix", "/locks/app/reporter/")  # a failed program leaves it
 
 
 def check_jobs():

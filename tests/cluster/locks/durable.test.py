@@ -72,7 +72,7 @@ def is_ended(members, holder):
 
 
 def loses(members, holder):
-    run([TENURE, "del", "--prefix", "job/", "--endpoints", members.endpoints])
+    run([TENURE, "del", "--yes", "--prefix", "job/", "--endpoints", members.endpoints])
     suite.check("without_its_key_the_command_is_ended", holder.wait() == 4, holder.returncode)
     status, _, err = run([TENURE, "lock", "--durable", "job", "--endpoints", members.endpoints,
                           "--", TENURE, "lock", "--durable", "job", "--endpoints",

@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
 """Slips in scripts: an unset variable, a lock that would end early, and a visible password."""
+import base64
+import json
 import pathlib
 import socket
 import subprocess
@@ -50,6 +52,46 @@ def empty_prefixes():
                 got[0] == 2 and "--yes" in got[2] and must("role", "show", "app") == "", got)
     got = tool(*grant, "--yes")
     suite.check("a_grant_accepts_it_with_yes", "--prefix" in must("role", "show", "app"), got)
+
+
+def prefixes_with_locks():
+    for first in range(0, 300, 100):  # so that the lock is not on the first page
+        must("txn", typed="".join(f"put /app/a{first + i} 1\n" for i in range(100)))
+    ends = [base64.b64encode(key).decode() for key in (b"/app/", b"/app0")]
+    nested = json.dumps({"success": [{"requestTxn": {"success": [
+        {"requestDeleteRange": {"key": ends[0], "rangeEnd": ends[1]}}]}}]})
+    for name, mode, words, typed in (
+            ("del", ["--durable"], ["del", "--prefix", "/app/"], ""),
+            ("del_of_a_reader", ["--shared"], ["del", "--prefix", "/app/job/"], ""),
+            ("del_with_a_limit", ["--limit", "2"], ["del", "--prefix", "/app/j"], ""),
+            ("txn", ["--durable"], ["txn"], "if missing /app/a0\nelse\ndel /app/ --prefix"),
+            ("txn_in_json", ["--durable"], ["txn"], nested)):
+        must("lock", "--detach", "--ttl", "1h", *mode, "/app/job")
+        before = must("get", "--prefix", "/app/")
+        got = tool(*words, typed=typed, TENURE_YES="true")
+        suite.check(f"{name}_refuses_to_end_a_lock",
+                    got[0] == 1 and 'lock "/app/job"' in got[2] and "--yes" in got[2] and
+                    "tenure unlock --durable --force" in got[2] and
+                    must("get", "--prefix", "/app/") == before, got)
+        got = tool("del", "--prefix", "/app/job/", "--yes")
+        suite.check(f"after_{name}_yes_ends_it", got[:2] == (0, "1\n"), got)
+    must("put", "/app/job/7f", "1")
+    must("put", "/app/job/7e", "1", "--ttl", "1h")
+    got = tool("del", "--prefix", "/app/")
+    suite.check("keys_without_the_lease_in_their_name_are_no_locks", got[:2] == (0, "302\n"), got)
+
+
+def prefixes_that_cannot_be_read():
+    must("role", "add", "cleaner", "--user", LOGIN)
+    must("role", "grant", "cleaner", "write", "--prefix", "/app/", "--user", LOGIN)
+    must("user", "add", "cleaner:word", "--user", LOGIN)
+    must("user", "grant", "cleaner", "cleaner", "--user", LOGIN)
+    must("put", "/app/a", "1", "--user", LOGIN)
+    words = ["del", "--prefix", "/app/", "--user", "cleaner:word"]
+    got = tool(*words)
+    suite.check("a_denied_check_for_locks_deletes_nothing", got[0] == 1 and "--yes" in got[2], got)
+    got = tool(*words, "--yes")
+    suite.check("yes_needs_no_right_to_read", got[:2] == (0, "1\n"), got)
 
 
 def empty_passwords():
@@ -119,11 +161,13 @@ def main():
     shown = command_line(MEMBERS.members[0].pid)
     suite.check("the_server_shows_no_password", "root:" in shown and not is_in(shown), shown)
     empty_prefixes()
+    prefixes_with_locks()
     empty_passwords()
     detached_locks()
     must("user", "add", LOGIN)
     must("user", "grant", "root", "root")
     must("auth", "enable")
+    prefixes_that_cannot_be_read()
     passwords_during_a_job()
     passwords_during_a_request()
 

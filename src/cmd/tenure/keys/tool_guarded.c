@@ -5,7 +5,10 @@
 #include <string.h>
 
 #include "client/keys/write_guard.h"
+#include "cmd/tenure/keys/tool_walk.h"
+#include "common/base/numbers.h"
 #include "common/locks/durable_queue.h"
+#include "common/os/journal.h"
 
 /* The route of a write, and its fields within a transaction. */
 static const struct {
@@ -70,9 +73,47 @@ static int check_put(const struct tn__tool *tool, const struct tn__write_guard *
     return status;
 }
 
-/* A range with the holder's key would end the lock while its command runs, and give it to the next
+/* Fail if the range has the key of a holder or waiter of any durable lock. */
+static int check_no_lock(struct tn__tool *tool, struct tn__json_bytes key,
+                         struct tn__json_bytes end)
+{
+    struct tn__walk walk = {.tool = tool};
+    walk.range = json_pack("{s:o, s:o, s:b}", "key", tn__json_encode(key.at, key.count),
+                           "range_end", tn__json_encode(end.at, end.count), "keys_only", true);
+    if (walk.range == NULL) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
+    }
+    int status;
+    while ((status = tn__walk_next(&walk)) == TN_CMD_DONE && walk.pair != NULL) {
+        if (tn__durable_is_lock_key(walk.key.at, walk.key.count,
+                                    tn__durable_name_bytes(walk.key.at, walk.key.count),
+                                    tn__json_integer(walk.pair, "lease"))) {
+            break;
+        }
+    }
+    if (status != TN_CMD_DONE) {
+        tn__cmd_print(stderr,
+                      "%stenure: nothing was deleted, because the keys can't be checked for locks. "
+                      "A user who may write but not read them needs --yes\n",
+                      tn__journal_stderr(TN_LEVEL_ERROR));
+    } else if (walk.pair != NULL) {
+        status = tn__tool_fail(
+            tool, TN_CMD_FAILED, "conflict",
+            "nothing was deleted: \"%.200s\" covers the durable lock \"%.*s\", which "
+            "could then have two holders. Delete a narrower prefix, or wait until the lock is "
+            "free: tenure unlock --durable --force NAME stops its holder. To delete locks, too, "
+            "add --yes",
+            key.at, (int)tn__smaller(tn__durable_name_bytes(walk.key.at, walk.key.count), 200),
+            walk.key.at);
+    }
+    tn__walk_end(&walk);
+    json_decref(walk.range);
+    return status;
+}
+
+/* A range with a holder's key would end the lock while its command runs, and give it to the next
  * waiter. A deletion that names only this key is meant as a release, and is allowed. */
-static int check_deletion(const struct tn__tool *tool, const struct tn__write_guard *guard,
+static int check_deletion(struct tn__tool *tool, const struct tn__write_guard *guard,
                           const json_t *deletion)
 {
     int status = TN_CMD_DONE;
@@ -81,12 +122,14 @@ static int check_deletion(const struct tn__tool *tool, const struct tn__write_gu
     struct tn__json_bytes end = tn__json_decode(deletion, is_camel_case ? "rangeEnd" : "range_end");
     if (key.at == NULL || end.at == NULL) {
         status = tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
-    } else if (tn__write_guard_is_in_range(guard, key, end)) {
+    } else if (guard != NULL && tn__write_guard_is_in_range(guard, key, end)) {
         status = tn__tool_fail(tool, TN_CMD_USAGE, "usage",
                                "--guard: the prefix or range \"%s\" covers the lock's own key "
                                "\"%s\", so deleting it would end the lock. Delete a narrower one, "
                                "or give the lock a name outside it",
                                key.at, guard->key);
+    } else if (end.count > 0 && !tn__flag_switch(&tool->options, "yes")) {
+        status = check_no_lock(tool, key, end);
     }
     free(key.at);
     free(end.at);
@@ -94,9 +137,9 @@ static int check_deletion(const struct tn__tool *tool, const struct tn__write_gu
 }
 
 /* Check each put and deletion in a part of a request. The input of txn may be JSON, which can have
- * nested transactions and names in lowerCamelCase. The JSON parser bounds the depth. */
-static int check_writes(const struct tn__tool *tool, const struct tn__write_guard *guard,
-                        json_t *part)
+ * nested transactions and names in lowerCamelCase. The JSON parser bounds the depth. `guard`
+ * is NULL without --guard. */
+static int check_writes(struct tn__tool *tool, const struct tn__write_guard *guard, json_t *part)
 {
     int status = TN_CMD_DONE;
     for (size_t i = 0; i < json_array_size(part) && status == TN_CMD_DONE; i++) {
@@ -107,7 +150,7 @@ static int check_writes(const struct tn__tool *tool, const struct tn__write_guar
         const char *name = json_object_iter_key(at);
         json_t *value = json_object_iter_value(at);
         if (strcmp(name, "request_put") == 0 || strcmp(name, "requestPut") == 0) {
-            status = check_put(tool, guard, value);
+            status = guard != NULL ? check_put(tool, guard, value) : TN_CMD_DONE;
         } else if (strcmp(name, "request_delete_range") == 0 ||
                    strcmp(name, "requestDeleteRange") == 0) {
             status = check_deletion(tool, guard, value);
@@ -157,21 +200,26 @@ int tn__tool_write(struct tn__tool *tool, enum tn__tool_write_kind kind, json_t 
                    struct tn__tool_ttls *ttls, struct tn__call_answer *answer)
 {
     bool ends = kind == TN_TOOL_WRITE_PUT && tn__flag_switch(&tool->options, "ends-with-guard");
-    if (!ends && !tn__flag_switch(&tool->options, "guard")) {
-        return tn__tool_change_with_ttls(tool, kinds[kind].path, request, ttls, false, answer);
-    }
+    bool is_guarded = ends || tn__flag_switch(&tool->options, "guard");
     *answer = (struct tn__call_answer){0};
     struct tn__write_guard guard = {.key = ""};
     json_t *operation = json_pack("{s:o}", kinds[kind].request, request);
-    int status = find_lock(tool, &guard);
-    if (status == TN_CMD_DONE) {
-        status = check_writes(tool, &guard, operation);
+    if (operation == NULL) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
     }
-    if (status != TN_CMD_DONE) {
+    int status = is_guarded ? find_lock(tool, &guard) : TN_CMD_DONE;
+    if (status == TN_CMD_DONE) {
+        status = check_writes(tool, is_guarded ? &guard : NULL, operation);
+    }
+    if (status == TN_CMD_DONE && !is_guarded) {
+        status = tn__tool_change_with_ttls(tool, kinds[kind].path, json_incref(request), ttls,
+                                           false, answer);
+    }
+    if (status != TN_CMD_DONE || !is_guarded) {
         json_decref(operation);
         return status;
     }
-    if (ends && operation != NULL && !attach_to_lock(request, &guard)) {
+    if (ends && !attach_to_lock(request, &guard)) {
         json_decref(operation);
         return tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
     }

@@ -1,5 +1,9 @@
-/* --guard: a write that the store makes only while the lock around this program is held.
+/* The writes of put, del and txn, and what they must respect of durable locks.
  *
+ * Without --yes, each range that is to be deleted is read first, and is refused if it has a lock's
+ * key. The read and the deletion are two requests, so a lock that begins between them is missed.
+ *
+ * With --guard, the store makes the write only while the lock around this program is held.
  * The write becomes the only operation in the branch "success" of a transaction, whose comparisons
  * are those of client/keys/write_guard.h. So a transaction is nested, and both of its branches are
  * guarded. The command gets the answer that its request would have had by itself. */
