@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "paxos/disk/wal_codec.h"
 #include "sim/judges/spread_judge.h"
 #include "support/judged_world.h"
 
@@ -20,6 +21,7 @@ enum { A, B, C, D };
 
 static struct tn__spread_judge *spread_judge;
 static tn_member_set full_disks, slow_disks;
+static tn_time acceptor_ns; /* of the next world; 0: the default */
 
 static bool is_disk_full(void *context, uint32_t process)
 {
@@ -52,7 +54,8 @@ static void make(uint32_t count, uint32_t witnesses, const char *founders, tn_me
         .slow_run_ns = 100 * TN_MILLISECOND,
         .apply_run = 4,
         .log.window_slots = 64,
-        .lease = {.tables_count = 1, .tables = {{.proposer_ns = LEASE}}}};
+        .lease = {.tables_count = 1,
+                  .tables = {{.proposer_ns = LEASE, .acceptor_ns = acceptor_ns}}}};
     memcpy(options.founders[0], founders, strlen(founders));
     memcpy(options.founders[1], founders, strlen(founders));
     full_disks = slow_disks = 0;
@@ -65,6 +68,7 @@ static void make(uint32_t count, uint32_t witnesses, const char *founders, tn_me
 static int end(void **state)
 {
     free(spread_judge);
+    acceptor_ns = 0;
     return judged_end(state);
 }
 
@@ -223,6 +227,18 @@ static void expect_return(tn_time span)
     assert_int_equal(steady_leader(), A);
 }
 
+/* A candidate then asks for the lease only that often. */
+static void the_lead_returns_if_acceptors_keep_a_grant_for_long(void **state)
+{
+    (void)state;
+    acceptor_ns = 4 * LEASE;
+    begin(3, 0, "", ALL);
+    tn__world_hand_over(world, leader_of(0), 0, world->processes[C].id);
+    pass(LEASE);
+    assert_int_equal(leader_of(0), C);
+    expect_return(4 * MOVE_NS);
+}
+
 static void a_voter_that_is_down_moves_only_its_own_group(void **state)
 {
     (void)state;
@@ -287,6 +303,56 @@ static void a_voter_that_is_behind_gets_the_lead_once_it_has_caught_up(void **st
     expect_return(LEASE);
 }
 
+/* ---- What the judge demands ------------------------------------------------------------------ */
+
+static void keep_connections(void *context, uint64_t word)
+{
+    tn__world_keep_connections(world);
+    tn__world_wake(world, world->now + STEP_NS, keep_connections, context, word);
+}
+
+static void judge_spreading(void)
+{
+    keep_connections(NULL, 0);
+    tn__spread_judge_try(spread_judge, 10 * LEASE, 8 * LEASE, 120 * LEASE);
+    assert_int_equal(world->violations.count, 0);
+}
+
+static void a_voter_that_has_lost_its_promises_need_not_lead(void **state)
+{
+    (void)state;
+    begin(3, 0, "", ALL);
+    tn__world_crash(world, A, TN_SIM_DISK_LOSE_ALL, 0);
+    tn__world_harmed(world, A);
+    for (uint64_t i = 1; i <= world->processes[A].data.latest.segment + 2; i++) {
+        char name[TN_WAL_NAME_BYTES];
+        tn__wal_name(name, i, false);
+        (void)tn__sim_disk_remove(world->processes[A].data.disk, name);
+    }
+    assert_int_equal(tn__world_start(world, A), TN_OK);
+    pass(MOVE_NS);
+    judge_spreading();
+    assert_int_not_equal(leader_of(0), A);
+}
+
+static void the_restart_waits_of_a_majority_may_end_a_tenure(void **state)
+{
+    (void)state;
+    begin(3, 0, "", ALL);
+    uint64_t version = tn__world_leads(world, A, 0);
+    for (uint32_t i = B; i <= C; i++) {
+        tn__world_crash(world, i, TN_SIM_DISK_LOSE_ALL, 0);
+        assert_int_equal(tn__world_start(world, i), TN_OK);
+    }
+    for (uint32_t i = 0; i < 9; i++) {
+        if (i / 3 != i % 3) {
+            tn__world_connect(world, i / 3, i % 3);
+        }
+    }
+    judge_spreading();
+    assert_int_not_equal(tn__world_leads(world, A, 0), version);
+}
+
 /* ---- What counts as caught up ---------------------------------------------------------------- */
 
 static void only_a_recent_reply_at_the_mark_counts(void **state)
@@ -296,17 +362,17 @@ static void only_a_recent_reply_at_the_mark_counts(void **state)
     assert_false(tn__spread_ask(&spread, B, 100, 1000, 400));
     tn__spread_record_reply(&spread, B, 100, 1050); /* to another query */
     assert_false(tn__spread_ask(&spread, B, 105, 1060, 400));
-    assert_int_equal(tn__spread_check(&spread, 110, 1100, 400), 1U << B);
+    assert_int_equal(tn__spread_check(&spread, 110, 1100, 400, 500), 1U << B);
     tn__spread_record_reply(&spread, B, 100, 1101);
     assert_true(tn__spread_ask(&spread, B, 115, 1150, 400));
     assert_false(tn__spread_ask(&spread, C, 115, 1150, 400));
-    assert_int_equal(tn__spread_check(&spread, 120, 1200, 400), 1U << B | 1U << C);
+    assert_int_equal(tn__spread_check(&spread, 120, 1200, 400, 500), 1U << B | 1U << C);
     tn__spread_record_reply(&spread, B, 109, 1201);
     tn__spread_record_reply(&spread, C, 110, 1201);
     assert_false(tn__spread_ask(&spread, B, 125, 1250, 400));
     assert_true(tn__spread_ask(&spread, C, 125, 1401, 400));
     assert_false(tn__spread_ask(&spread, C, 125, 1402, 400));
-    assert_int_equal(tn__spread_check(&spread, 130, 1402 + 3 * 400, 400), 0);
+    assert_int_equal(tn__spread_check(&spread, 130, 1402 + 3 * 500, 400, 500), 0);
     assert_int_equal(spread.check_at, 0);
 }
 
@@ -322,11 +388,14 @@ int main(void)
         STORY(a_priority_ranks_first),
         STORY(a_member_without_the_option_gets_a_lead_and_keeps_any),
         STORY(a_move_by_the_operator_is_announced_to_return_and_does),
+        STORY(the_lead_returns_if_acceptors_keep_a_grant_for_long),
         STORY(a_voter_that_is_down_moves_only_its_own_group),
         STORY(a_voter_whose_machine_is_stuck_gets_no_lead),
         STORY(a_voter_with_a_full_disk_gets_no_lead),
         STORY(a_voter_with_a_slow_disk_gets_no_lead),
         STORY(a_voter_that_is_behind_gets_the_lead_once_it_has_caught_up),
+        STORY(a_voter_that_has_lost_its_promises_need_not_lead),
+        STORY(the_restart_waits_of_a_majority_may_end_a_tenure),
         cmocka_unit_test(only_a_recent_reply_at_the_mark_counts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

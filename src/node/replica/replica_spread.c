@@ -1,6 +1,7 @@
 /* See replica_spread.h. */
 #include "node/replica/replica_spread.h"
 
+#include "paxos/lease/lease_times.h"
 #include "node/replica/candidacy.h"
 #include "node/replica/peers/replica_status.h"
 
@@ -49,9 +50,11 @@ tn_time tn__replica_check_spread(struct tn__replica_group *group)
         *spread = (struct tn__spread){0};
     }
     if (spread->check_at != 0 && spread->check_at <= replica->now) {
-        tn__replica_query_status(group,
-                                 tn__spread_check(spread, tn__executor_executed(group->executor),
-                                                  replica->now, replica->lease_ns[group->table]));
+        const struct tn_lease_table_options *times =
+            tn__lease_used(replica->lease, (uint32_t)group->table);
+        tn__replica_query_status(
+            group, tn__spread_check(spread, tn__executor_executed(group->executor), replica->now,
+                                    times->proposer_ns, times->acceptor_ns));
     }
     return spread->check_at != 0 ? spread->check_at : TN_TIME_NEVER;
 }

@@ -9,8 +9,8 @@
 
 #define SPREAD_CHECKS_PER_LEASE 4U
 
-/* A candidate asks again after the leader's lease and a back-off: within so many lease times. */
-#define REQUEST_GAP_LEASES 3U
+/* A candidate asks again after the acceptors' grant and a back-off: within so many grants. */
+#define REQUEST_GAP_GRANTS 3U
 
 /* ---- The preferred voter --------------------------------------------------------------------- */
 
@@ -66,10 +66,10 @@ bool tn__spread_ask(struct tn__spread *spread, uint32_t member, uint64_t execute
 }
 
 tn_member_set tn__spread_check(struct tn__spread *spread, uint64_t executed, tn_time now,
-                               tn_time lease_ns)
+                               tn_time lease_ns, tn_time acceptor_ns)
 {
     tn_assert(spread->check_at != 0 && spread->check_at <= now);
-    if ((now - spread->asked_at) / REQUEST_GAP_LEASES >= lease_ns) {
+    if ((now - spread->asked_at) / REQUEST_GAP_GRANTS >= acceptor_ns) {
         *spread = (struct tn__spread){0};
         return 0;
     }

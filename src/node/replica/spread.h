@@ -7,16 +7,17 @@
  * choice. So a voter that is down moves no group but its own.
  *
  * The preference only breaks a tie of priorities (H3), and only the leader applies it. Each
- * candidate asks for the leader lease about once in a lease time L. The leader *favours* one that
- * has a better priority, or the same priority and is the preferred voter. It yields to that
- * candidate as H3 does, but only if the candidate has caught up:
+ * candidate asks for the leader lease about once in D_A, the time for which acceptors keep a grant.
+ * That is usually just over the lease time L. The leader *favours* a candidate that has a better
+ * priority, or the same priority and is the preferred voter. It yields to that candidate as H3
+ * does, but only if the candidate has caught up:
  *
  *   IDLE       No favoured candidate asks. No timer runs, and no message is sent.
  *     |        a favoured candidate asks for the lease, and H3 would allow a yield
  *   CHECKING   Every L / 4 the leader queries how far the favoured candidates have executed.
  *     |        A candidate has *caught up* if it has executed what the leader had at the check
  *     |        before. The leader yields at the next request of such a candidate.
- *   IDLE       no favoured candidate has asked for 3 L, or the tenure has ended
+ *   IDLE       no favoured candidate has asked for 3 D_A, or the tenure has ended
  *
  *   the preferred voter is down, stops,   It is no candidate (candidacy.h). The group stays with
  *   or has halted                         the member that was elected.
@@ -66,7 +67,7 @@ bool tn__spread_ask(struct tn__spread *spread, uint32_t member, uint64_t execute
 
 /* Call this at `check_at`. Returns the members that the caller must query. */
 tn_member_set tn__spread_check(struct tn__spread *spread, uint64_t executed, tn_time now,
-                               tn_time lease_ns);
+                               tn_time lease_ns, tn_time acceptor_ns);
 
 /* `member` has executed the log up to `slot`. 0: it cannot lead. */
 void tn__spread_record_reply(struct tn__spread *spread, uint32_t member, uint64_t slot,

@@ -24,6 +24,9 @@ struct tn__spread_judge {
     struct tn__world *world;
     struct progress progress[TN_WORLD_NODES_MAX][TN_WORLD_GROUPS_MAX];
     uint32_t yields[TN_WORLD_GROUPS_MAX]; /* by any leader */
+    /* V4: the processes that have lost a promise, and so never vote again. */
+    tn_member_set disabled[TN_WORLD_GROUPS_MAX];
+    tn_time started_at; /* the last start of a process */
 };
 
 /* ---- The preference -------------------------------------------------------------------------- */
@@ -149,6 +152,11 @@ static void see(void *context, const struct tn__sight *sight)
     const struct tn__world *world = judge->world;
     if (sight->kind == TN_SIGHT_ADMITTED) {
         memset(judge->progress[sight->process], 0, sizeof(judge->progress[0]));
+    } else if (sight->kind == TN_SIGHT_STARTED) {
+        judge->started_at = sight->real;
+    } else if (sight->kind == TN_SIGHT_RECOVERED) {
+        judge->disabled[sight->group] &= ~(1U << sight->process);
+        judge->disabled[sight->group] |= sight->recovered->damaged == 2 ? 1U << sight->process : 0;
     }
     for (uint32_t g = 0; g < world->options.groups_count && sight->kind == TN_SIGHT_TURN_ENDED;
          g++) {
@@ -179,10 +187,12 @@ static bool is_voter_of_leased(const struct tn__world *world, uint32_t process, 
            (find_full_voters(world, group, process) >> process & 1U) != 0;
 }
 
-static bool favours_other(const struct tn__world *world, uint32_t group, uint32_t leader)
+static bool favours_other(const struct tn__spread_judge *judge, uint32_t group, uint32_t leader)
 {
+    const struct tn__world *world = judge->world;
+    tn_member_set left = find_full_voters(world, group, leader) & ~judge->disabled[group];
     bool favours = false;
-    for (tn_member_set left = find_full_voters(world, group, leader); left != 0; left &= left - 1) {
+    for (; left != 0; left &= left - 1) {
         favours |= tn__spread_judge_rank(world, group, leader, (uint32_t)__builtin_ctz(left)) <
                    tn__spread_judge_rank(world, group, leader, leader);
     }
@@ -190,11 +200,12 @@ static bool favours_other(const struct tn__world *world, uint32_t group, uint32_
 }
 
 /* The version of a leader that favours no other voter; 0: there is none. */
-static uint64_t find_final_version(const struct tn__world *world, uint32_t group)
+static uint64_t find_final_version(const struct tn__spread_judge *judge, uint32_t group)
 {
+    const struct tn__world *world = judge->world;
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         if (is_voter_of_leased(world, i, group) && tn__world_leads(world, i, group) != 0 &&
-            !favours_other(world, group, i)) {
+            !favours_other(judge, group, i)) {
             return tn__world_leads(world, i, group);
         }
     }
@@ -212,17 +223,19 @@ static bool needs_leader(const struct tn__world *world, uint32_t group)
 }
 
 /* Returns the version of the group's final leader; 0: it needs none, or a rule is broken. */
-static uint64_t await_final_leader(struct tn__world *world, uint32_t group, tn_time until)
+static uint64_t await_final_leader(const struct tn__spread_judge *judge, uint32_t group,
+                                   tn_time until)
 {
+    struct tn__world *world = judge->world;
     while (world->violations.count == 0 && needs_leader(world, group) &&
-           find_final_version(world, group) == 0) {
+           find_final_version(judge, group) == 0) {
         if (world->now > until) {
             tn__world_object(world, TN_WORLD_NONE, "spread.goal",
                              "group %u has not got its preferred leader", group);
         }
         tn__world_run(world, world->now + POLL_NS);
     }
-    return needs_leader(world, group) ? find_final_version(world, group) : 0;
+    return needs_leader(world, group) ? find_final_version(judge, group) : 0;
 }
 
 /* H3: each earlier yield may have failed, as when its successor stopped at that moment. */
@@ -237,18 +250,21 @@ void tn__spread_judge_try(struct tn__spread_judge *judge, tn_time interval_ns, t
 {
     struct tn__world *world = judge->world;
     uint64_t versions[TN_WORLD_GROUPS_MAX] = {0};
+    if (judge->started_at != 0) { /* a majority in its restart waits renews no lease (A4) */
+        tn__world_run(world, tn__larger(world->now, judge->started_at + move_ns));
+    }
     tn_time since = world->now;
     bool has_leaders = false;
     for (uint32_t g = 0; g < world->options.groups_count; g++) {
         tn_time wait_ns = suspicion_ns + count_intervals(judge->yields[g]) * interval_ns;
-        versions[g] = await_final_leader(world, g, since + wait_ns + move_ns);
+        versions[g] = await_final_leader(judge, g, since + wait_ns + move_ns);
         has_leaders |= versions[g] != 0;
     }
     if (has_leaders) {
         tn__world_run(world, world->now + interval_ns + move_ns);
     }
     for (uint32_t g = 0; g < world->options.groups_count && world->violations.count == 0; g++) {
-        if (versions[g] != 0 && find_final_version(world, g) != versions[g]) {
+        if (versions[g] != 0 && find_final_version(judge, g) != versions[g]) {
             tn__world_object(world, TN_WORLD_NONE, "spread.stay",
                              "group %u has lost its preferred leader of version %" PRIu64, g,
                              versions[g]);

@@ -4,7 +4,8 @@
  *   spread.move  A leader with the option yields only to a better priority, or to the preferred
  *                voter. That member has executed the leader's record, and all that the leader had
  *                executed 2 L before. This holds under all faults.
- *   spread.goal  In a calm cluster, each group gets a leader that favours no other voter.
+ *   spread.goal  In a calm cluster, each group gets a leader that favours no other voter. A
+ *                member that has lost a promise does not count, because it can never lead (V4).
  *   spread.stay  That leader then keeps its tenure. */
 #ifndef TN_SIM_SPREAD_JUDGE_H
 #define TN_SIM_SPREAD_JUDGE_H
