@@ -24,7 +24,7 @@ JOBS = "tenure-sim run --workload jobs --seed {}"
 JOBS_FIRST_SEED = 958100000
 STATUS_VIOLATION = 3
 ENTRY = re.compile(r"^command: (tenure-sim run .+)\nbreaks: (\S+)\ncause:(.*)\n?", re.M)
-VIOLATION = re.compile(r"^seed (\d+): (\S+) broken at .*", re.M)
+VIOLATION = re.compile(r"^seed (\d+): (.+?) broken at .*", re.M)
 LOW_COVERAGE = re.compile(r"^(fault \S+ never happened|too seldom,)", re.M)
 
 

@@ -9,6 +9,8 @@
 
 #include <tenure/error.h>
 
+#include "sim/world/world_digests.h"
+#include "sim/world/world_service.h"
 #include "support/judged_world.h"
 #include "support/world_script.h"
 
@@ -130,12 +132,70 @@ static void N4_a_member_forwards_again_when_its_machine_was_started_after_a_year
     judged_end(state);
 }
 
+static int64_t newest; /* revision in an answer */
+
+static void expect_success(void *context, const struct tn__world_parcel *parcel)
+{
+    (void)context;
+    assert_true(parcel->kind != TN_PARCEL_GONE && parcel->code == 0);
+    if (parcel->kind == TN_PARCEL_MESSAGE) {
+        newest = (*(struct tn__etcd_header *const *)parcel->message)->revision;
+    }
+}
+
+static void call(uint32_t process, const char *method, const void *request)
+{
+    const struct tn__world_stream_options options = {.process = process,
+                                                     .method = method,
+                                                     .delay_ns = TN_MILLISECOND,
+                                                     .share_bytes = 1U << 20,
+                                                     .take = expect_success};
+    struct tn__world_stream *stream = tn__world_stream_open(world, &options);
+    tn__world_stream_send(stream, stream->route->request, request);
+    tn__world_stream_close(stream);
+    judged_run(5 * TN_SECOND);
+}
+
+/* A checkpoint has the results of once-only requests, and one of them shows the bit. */
+static void C5_a_flipped_bit_is_still_excused_after_a_restart(void **state)
+{
+    const struct tn__world_options options = {
+        .seed = 3,
+        .nodes_count = 3,
+        .groups_count = 1,
+        .modes = {TN_LOG_MODE_LEASED},
+        .store = 1,
+        .once_max = 1000,
+        .checkpoint_bytes = 1U << 20,
+        .lease = three().lease,
+        .service = {.notify_ns = TN_SECOND, .quota_bytes = 1U << 20, .request_bytes_max = 1000}};
+    judged_begin(&options, NULL);
+    judged_start();
+    judged_run(60 * TN_SECOND);
+    for (const uint8_t *key = (const uint8_t *)"abcdefgh"; *key != 0; key++) {
+        call(0, "KV/Put", &(struct tn__etcd_put_request){.key = {key, 1}, .value = {key, 1}});
+    }
+    uint32_t victim = (judged_leader() + 1) % 3;
+    tn__world_flip_bit(&world->processes[victim].groups[0]);
+    const struct tn__etcd_delete_range_request all = {tn__span_of("a"), tn__span_of("z"), true};
+    call(0, "KV/DeleteRange", &all);
+    /* The value leaves the store. Another member has other ids, so the result stays. */
+    call(1, "KV/Compact", &(struct tn__etcd_compaction_request){.revision = newest});
+    tn__world_checkpoint(world, victim, 0);
+    judged_run(5 * TN_SECOND);
+    tn__world_crash(world, victim, TN_SIM_DISK_LOSE_ALL, UINT64_MAX);
+    assert_int_equal(tn__world_start(world, victim), TN_OK);
+    judged_run(5 * TN_SECOND);
+    judged_end(state);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(T1_an_attempt_in_flight_over_a_suspend_never_opens_a_tenure),
         cmocka_unit_test(F1_what_waited_for_a_record_passed_over_is_not_said_after_the_next),
         cmocka_unit_test(N4_a_member_forwards_again_when_its_machine_was_started_after_a_year),
+        cmocka_unit_test(C5_a_flipped_bit_is_still_excused_after_a_restart),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -49,7 +49,7 @@ static const struct {
 #undef ALLOWANCE_ROW
 };
 
-/* ---- When an assertion ends the process ------------------------------------------------------ */
+/* ---- When an assertion or a crash ends the process ------------------------------------------- */
 
 static _Thread_local uint64_t running_seed;
 
@@ -391,6 +391,7 @@ int tn__run_campaign(const struct tn__run_campaign *campaign)
 {
     struct tn__run_totals totals = {.campaign = campaign, .lock = PTHREAD_MUTEX_INITIALIZER};
     signal(SIGABRT, on_abort);
+    signal(SIGSEGV, on_abort);
     signal(SIGINT, on_end);
     signal(SIGTERM, on_end);
     if (campaign->has_details) {

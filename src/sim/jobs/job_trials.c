@@ -92,6 +92,15 @@ static void clean_up(const struct trial *trial)
     }
 }
 
+static tn_member_set find_running(const struct tn__world *world)
+{
+    tn_member_set running = 0;
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        running |= tn__world_is_up(world, i) ? 1U << i : 0;
+    }
+    return running;
+}
+
 /* A member freezes. Then the holder's machine fails, or its command ends, or it loses its lock. */
 static void try_takeover(const struct trial *trial)
 {
@@ -100,10 +109,12 @@ static void try_takeover(const struct trial *trial)
     if (!start_holder(trial)) {
         return;
     }
+    tn_member_set running = find_running(trial->world);
     tn__job_start(trial->standby, &plan);
     run_for(trial, TN_SECOND + tn__jobs_below(jobs, 2 * trial->lease_ns));
+    bool has_one_left = (running & ~find_running(trial->world)) != 0; /* by a removal */
     if (!expect(trial, trial->holder->is_running, "job.runs", "a lock is lost without a fault") ||
-        !expect(trial, trial->standby->streams_count <= 1, "job.place",
+        !expect(trial, trial->standby->streams_count <= 1 || has_one_left, "job.place",
                 "a standby leaves a member that is well")) {
         return;
     }

@@ -284,10 +284,9 @@ static void see_answered(struct tn__service_judge *judge, const struct tn__sight
     const struct tn__world_parcel *parcel = sight->parcel;
     note_lost_leader(judge);
     struct tn__judged_call *call = &judge->calls[sight->word];
-    const struct tn__world_service *host = tn__world_service(judge->world, sight->process);
     /* The result of a command may be an error, which comes without a message. */
     bool has_result = parcel->kind == TN_PARCEL_MESSAGE || call->digest != 0;
-    call->is_lost |= host != NULL && host->has_flipped_bit && has_result;
+    call->is_lost |= judge->world->processes[sight->process].data.has_flipped_store && has_result;
     if (parcel->kind == TN_PARCEL_GONE || call->is_lost) {
         return;
     }

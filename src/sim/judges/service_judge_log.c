@@ -300,7 +300,7 @@ static void execute_first(struct tn__service_judge *judge, const struct tn__sigh
 void tn__judge_stored(struct tn__service_judge *judge, const struct tn__sight *sight)
 {
     /* Until a comparison finds a flipped bit (C5), the results of that store may show it. */
-    if (tn__world_service(judge->world, sight->process)->has_flipped_bit) {
+    if (judge->world->processes[sight->process].data.has_flipped_store) {
         return;
     }
     if (sight->word > judge->states[judge->last].slot) {

@@ -344,7 +344,7 @@ typedef void tn__see(void *context, const struct tn__sight *sight);
 struct tn__violation {
     tn_time real;
     uint32_t process;
-    char rule[12];
+    char rule[20];
     char text[180];
 };
 
@@ -412,6 +412,8 @@ struct tn__world_directory {
     bool uses_store;    /* counts only with `has_new_store` */
     bool was_recovered; /* `tenure recover` has run, and the store was not opened since */
     bool accepts_loss;  /* its program sets accept_loss while the member is alone */
+    /* A bit of its store was flipped (world_digests.h). A checkpoint may keep the effects. */
+    bool has_flipped_store;
 };
 
 static inline bool tn__world_has_former(const struct tn__world_directory *data, uint32_t group)

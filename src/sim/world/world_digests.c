@@ -68,7 +68,7 @@ void tn__world_flip_bit(struct tn__world_group *group)
     uint64_t *random = &group->process->world->random;
     if (group->service != NULL) {
         flip_in_store(group->service->kv->store, random);
-        group->service->has_flipped_bit = true;
+        group->process->data.has_flipped_store = true;
         return;
     }
     uint64_t key = tn__random_below(random, TN_REGISTERS);

@@ -181,7 +181,6 @@ struct tn__world_service {
     bool is_held;                    /* the store's lock is held */
     bool is_started;                 /* the replica has opened the replicated log of the store */
     bool is_stopped;                 /* the process is stopping */
-    bool has_flipped_bit;            /* in its store, on purpose (world_digests.h) */
     bool is_stalled;                 /* the store executes nothing; the simulation sets this */
     bool takes_steps;                /* the stall simulates a long command that runs in steps */
     /* A progress counter for a simulated slow command. It rises only while `takes_steps` is set,

@@ -70,7 +70,7 @@ static void see_stored(struct tn__write_judge *judge, const struct tn__sight *si
     struct tn__span request;
     uint32_t mark;
     if (sight->word <= judge->slot ||
-        tn__world_service(judge->world, sight->process)->has_flipped_bit) {
+        judge->world->processes[sight->process].data.has_flipped_store) {
         return;
     }
     judge->slot = sight->word;
