@@ -66,8 +66,8 @@ struct tn_proposal; /* Opaque: one proposal under way. */
  * change, and stays the same over restarts. The leader may have stopped since, and the next one may
  * not be known here yet. Only the leader itself knows for sure: tn_group_is_leader().
  *
- * A recovery, a restore and `accept_loss` can take the log back. So that versions still rise, they
- * are then above 2^47, and no slots. */
+ * A recovery, a restore, a new founding and `accept_loss` can take the log back. So that versions
+ * still rise, they are then above 2^47, and no slots. */
 struct tn_leader {
     tn_node_id node; /* 0: the log has had no leader yet */
     uint16_t reserved[3];

@@ -537,6 +537,29 @@ static void a_placed_group_that_all_members_delete_begins_anew(void **state)
     group_cluster_end(&cluster);
 }
 
+/* Each founding has the same slots, so the third one tells a tag of its own from a common one. */
+static void N4_each_founding_gives_new_ids_and_higher_versions(void **state)
+{
+    (void)state;
+    uint64_t former_id = 0;
+    uint64_t former_version = 0;
+    begin(1, "a");
+    start_all();
+    for (uint32_t founding = 0; founding < 3; founding++) {
+        uint64_t id = group_cluster_register(&cluster, A);
+        struct tn_leader leader;
+        tn_group_leader(cluster.groups[A], &leader);
+        assert_true(founding == 0 || id > former_id + (1ULL << 34));
+        assert_true(leader.version > former_version);
+        former_id = id;
+        former_version = leader.version;
+        close_and_delete(A);
+        await_members(A, "");
+        group_cluster_open(&cluster, A);
+    }
+    group_cluster_end(&cluster);
+}
+
 static void a_group_that_its_only_member_deletes_begins_anew(void **state)
 {
     (void)state;
@@ -782,6 +805,7 @@ int main(void)
         cmocka_unit_test(G5_one_deletion_does_not_end_a_group_on_all_members),
         cmocka_unit_test(G5_a_majority_of_deletions_ends_a_group_on_all_members),
         cmocka_unit_test(a_placed_group_that_all_members_delete_begins_anew),
+        cmocka_unit_test(N4_each_founding_gives_new_ids_and_higher_versions),
         cmocka_unit_test(a_group_that_its_only_member_deletes_begins_anew),
         cmocka_unit_test(G5_a_group_without_a_quorum_stays_until_it_is_dissolved),
         cmocka_unit_test(a_member_that_still_has_the_former_group_is_an_obstacle),

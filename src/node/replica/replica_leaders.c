@@ -446,7 +446,7 @@ static void propose_record(struct tn__replica_group *group)
         .level = (uint16_t)tn__replica_level(replica),
         .restart_word = options->restart_word,
         .number = ++group->proposals->numbers,
-        .cluster_tag = tn__replica_cluster_tag(replica),
+        .cluster_tag = tn__replica_cluster_tag(replica, group->id),
     };
     uint8_t bytes[TN_ENVELOPE_BYTES_MAX + 8];
     uint32_t lead = tn__log_envelope_bytes(&envelope);

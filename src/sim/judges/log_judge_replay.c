@@ -432,8 +432,8 @@ static struct tn__judged_slot *find_registration(struct tn__log_judge *judge, ui
     return NULL;
 }
 
-/* N4: no client of a lost cluster can have this id. That cluster may have got further than its
- * survivor knows, so any slot may have been an id. */
+/* N4: no client of a lost cluster or of a former group can have this id. That cluster may have got
+ * further than its survivor knows, so any slot may have been an id. */
 static void judge_lost_ids(struct tn__log_judge *judge, const struct tn__sight *sight, uint64_t id)
 {
     const struct tn__world_process *process = &judge->world->processes[sight->process];
@@ -441,14 +441,16 @@ static void judge_lost_ids(struct tn__log_judge *judge, const struct tn__sight *
     if (!tn__once_id_is_tagged(id)) {
         if (roster->founded > 1) {
             BROKEN("N4", "a survivor gives the id %" PRIu64 ", which may be a lost one", id);
+        } else if (sight->key >= TN_GROUP_KEY_STEP) {
+            BROKEN("N4", "a group that is founded anew gives the slot %" PRIu64 " as an id", id);
         }
         return;
     }
     for (uint64_t i = 0; i < judge->operations_count; i++) {
         const struct tn__log_operation *other = &judge->operations[i];
-        if (other->kind == TN_LOG_OPERATION_REGISTER && other->key == sight->key &&
-            other->result == id) {
-            BROKEN("N4", "a client of a lost cluster has the id %" PRIu64 ", too", id);
+        if (other->kind == TN_LOG_OPERATION_REGISTER && other->result == id &&
+            other->key % TN_GROUP_KEY_STEP == sight->key % TN_GROUP_KEY_STEP) {
+            BROKEN("N4", "a client of a former log has the id %" PRIu64 ", too", id);
         }
     }
 }

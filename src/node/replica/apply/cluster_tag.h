@@ -10,7 +10,9 @@
  *   a recovery, a restore  the roster                             the random id of the cluster
  *   an accepted loss       a mark of the single member; from the  the random id of each start, as
  *                          first admission on, the roster         the cluster keeps its id
- */
+ *
+ * A group that is founded anew uses its slots again, too. So the tag also counts the foundings of
+ * the group's id, which its key shows (group_keys.h). */
 #ifndef TN_REPLICA_CLUSTER_TAG_H
 #define TN_REPLICA_CLUSTER_TAG_H
 
@@ -18,7 +20,7 @@
 
 bool tn__replica_has_accepted_loss(const struct tn__replica *replica);
 
-/* 0: the cluster has lost no slots. */
-uint32_t tn__replica_cluster_tag(const struct tn__replica *replica);
+/* The tag for the group of this key. 0: no slot of its id was ever used before. */
+uint32_t tn__replica_cluster_tag(const struct tn__replica *replica, uint32_t key);
 
 #endif

@@ -498,7 +498,7 @@ void tn__replica_propose(struct tn__replica *replica, uint32_t group, struct tn_
         is_earliest = true;
     }
     if (call->envelope.machine == TN_MACHINE_SYSTEM) {
-        call->envelope.cluster_tag = tn__replica_cluster_tag(replica);
+        call->envelope.cluster_tag = tn__replica_cluster_tag(replica, here->id);
     }
     tn__proposals_submit(here->proposals, call);
     if (is_earliest) { /* else the log machine and the executor need not be read yet */
