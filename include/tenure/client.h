@@ -51,6 +51,7 @@
 #include <tenure/error.h>
 #include <tenure/sizes.h>
 #include <tenure/types.h>
+#include <tenure/version.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -149,6 +150,10 @@ TN_EXPORT bool tn_lock_held(struct tn_lock *lock, uint64_t *token, tn_time *dead
  * read or close it. Remove it from your event loop before tn_lock_close(). The first call makes it.
  * -1: the process has no free descriptor. Stop the work then, or call again. */
 TN_EXPORT int tn_lock_fd(const struct tn_lock *lock);
+
+/* Copy the reason why the lock was not renewed in time to `why`. This sends no request. The client
+ * also warns when it loses a lock. */
+TN_EXPORT void tn_lock_trouble(struct tn_lock *lock, char *why, size_t why_size);
 
 /* Release the lock, and free it, whatever the result is. Stop the work first. This takes at most
  * five seconds, and is not cancelled. NULL does nothing.
@@ -427,6 +432,16 @@ enum tn_call_kind {
     TN_CALL_REGISTER, /* tn_client_register(): key, value, options */
     TN_CALL_UPDATE,   /* tn_registration_update(), and wait for one attempt: registration, value */
     TN_CALL_UNREGISTER, /* tn_registration_close(), but it is not freed: registration */
+    TN_CALL_TABLES,     /* list the tables of plain locks, from the first on: key as a name */
+};
+
+/* Only the library allocates this struct, and a later release may append fields. If a proxy hides
+ * the members' status, the list has only the first table, with the lease time 0. */
+struct tn_lock_table {
+    const struct tn_lock_table *next; /* NULL: this is the last */
+    char name[256];
+    tn_time lease_ns;
+    bool has_outer; /* the program runs under a `tenure lock` of that name in this table */
 };
 
 /* What a call is to do. Begin with zeros. */
@@ -471,6 +486,7 @@ struct tn_result {
     struct tn_lock *lock;
     struct tn_registration *registration;
     struct tn_watch *watch;
+    struct tn_lock_table *table;
 };
 
 /* Start a call, which goes into `queue` when it ends. The operation is copied with all that it

@@ -48,6 +48,7 @@ static const struct known_text {
     {"received message larger than max", TN_REFUSED_TOO_LARGE, TN_ANSWER_FINAL},
     {"send message larger than max", TN_REFUSED_OTHER, TN_ANSWER_ASK_ANOTHER}, /* the response */
     {"too many operations", TN_REFUSED_TOO_MANY_OPERATIONS, TN_ANSWER_FINAL},
+    {"authentication failed", TN_REFUSED_PASSWORD, TN_ANSWER_FINAL},
     {"user name is empty", TN_REFUSED_NO_USER, TN_ANSWER_FINAL},
     {"revision of auth store is old", TN_REFUSED_OLD_TOKEN, TN_ANSWER_FINAL},
     {"revision in header is old", TN_REFUSED_OLD_TOKEN, TN_ANSWER_FINAL},
@@ -146,9 +147,18 @@ bool tn__is_refusal(int status, const json_t *answer)
     return status / 100 != 2 || json_object_get(answer, "error") != NULL;
 }
 
+/* Otherwise a proxy's empty object would mean that a condition has failed. */
+static bool lacks_result(const char *path, const json_t *answer)
+{
+    return (strcmp(path, "/v3/kv/txn") == 0 || strcmp(path, "/v3/session/txn") == 0) &&
+           json_object_get(answer, "header") == NULL &&
+           json_object_get(answer, "succeeded") == NULL &&
+           json_object_get(answer, "responses") == NULL && json_object_get(answer, "error") == NULL;
+}
+
 bool tn__is_foreign_answer(const char *path, int status, const json_t *answer)
 {
-    if (!json_is_object(answer)) {
+    if (!json_is_object(answer) || (status / 100 == 2 && lacks_result(path, answer))) {
         return true;
     }
     const json_t *error = tn__error_in(answer);
@@ -258,7 +268,7 @@ const char *tn__refusal_code(int status, const json_t *answer)
         [TN_REFUSED_NO_SPACE] = "limit",         [TN_REFUSED_CORRUPT] = "store",
         [TN_REFUSED_TOO_LARGE] = "too_large",    [TN_REFUSED_TOO_MANY_OPERATIONS] = "bad_request",
         [TN_REFUSED_DENIED] = "forbidden",       [TN_REFUSED_NO_USER] = "unauthorized",
-        [TN_REFUSED_OLD_TOKEN] = "unauthorized",
+        [TN_REFUSED_OLD_TOKEN] = "unauthorized", [TN_REFUSED_PASSWORD] = "unauthorized",
     };
     static const char *const of_number[] = {
         [3] = "bad_request", [5] = "not_found", [7] = "forbidden", [8] = "limit"};

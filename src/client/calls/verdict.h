@@ -38,6 +38,7 @@ enum tn__answer_reason {
     TN_REFUSED_CORRUPT, /* the alarm CORRUPT is raised */
     TN_REFUSED_TOO_LARGE,
     TN_REFUSED_TOO_MANY_OPERATIONS,
+    TN_REFUSED_PASSWORD,  /* of a login: the user or the password is wrong */
     TN_REFUSED_NO_USER,   /* authentication is on, and the request names no user */
     TN_REFUSED_OLD_TOKEN, /* the users have changed since the login */
     TN_REFUSED_DENIED,

@@ -323,6 +323,9 @@ static int attempt_request(struct tn__http *http, const char *method, const char
     if (status == TN_OK) {
         http->connection->trip_ns = tn__clock_now() - answer->sent;
     }
+    if (status == TN_OK && http->response.status == 401 && http->is_once) {
+        status = receive_short_answer(http, deadline); /* for is_login_demand() */
+    }
     if (status == TN_OK && http->response.status == 503) {
         status = check_for_witness(http, deadline);
     }
@@ -337,6 +340,7 @@ static int begin_request(struct tn__http *http, const char *method, const char *
                          const char *body, bool is_once, tn_time deadline,
                          struct tn__http_answer *answer)
 {
+    tn_time begun_at = tn__clock_now();
     memset(answer, 0, sizeof(*answer));
     http->is_witness = false;
     http->needs_new = is_once && !http->accepts_idle;
@@ -349,7 +353,8 @@ static int begin_request(struct tn__http *http, const char *method, const char *
         status = attempt_request(http, method, path, body, deadline, answer);
     }
     http->needs_new = false;
-    http->is_silent = status == TN_ERROR_TIMEOUT;
+    http->is_silent = status == TN_ERROR_TIMEOUT ||
+                      (status == TN_ERROR_CANCELLED && tn__pool_note_cancellation(http, begun_at));
     if (http->late_sent != 0) {
         tn__pool_distrust(http->tls.pool, &http->connection->route, TN_POOL_TIMEOUT);
     } else if (status != TN_OK) {
@@ -427,6 +432,19 @@ static int receive_token(struct tn__http *http, tn_time deadline, struct tn__htt
                                    "%s answers a login without a usable token", http->endpoint);
 }
 
+/* Has a member itself made this answer with the status 401? A proxy may make one after it has
+ * passed the request on. The body stays in http->lines. */
+static bool is_login_demand(const struct tn__http *http)
+{
+    enum { CODE_UNAUTHENTICATED = 16 }; /* of gRPC */
+    json_t *body = tn__json_load_answer(http->lines, http->line_bytes, 0);
+    const char *error = json_string_value(json_object_get(body, "error"));
+    bool is_demand = json_integer_value(json_object_get(body, "code")) == CODE_UNAUTHENTICATED ||
+                     (error != NULL && strcmp(error, "unauthorized") == 0);
+    json_decref(body);
+    return is_demand;
+}
+
 int tn__http_begin(struct tn__http *http, const char *method, const char *path, const char *body,
                    tn_time deadline, struct tn__http_answer *answer)
 {
@@ -435,6 +453,9 @@ int tn__http_begin(struct tn__http *http, const char *method, const char *path, 
     if (status != TN_OK || answer->status != 401 || login == NULL ||
         strcmp(path, TN_HTTP_LOGIN_PATH) == 0) {
         return status;
+    }
+    if (http->is_once && !is_login_demand(http)) {
+        return TN_OK;
     }
     char *credentials = login->make_request(login->context);
     if (credentials == NULL) {

@@ -70,6 +70,20 @@ struct tn__pool_endpoint *tn__pool_find(struct tn__pool *pool, const struct tn__
     return *link;
 }
 
+void tn__pool_wake_first(const struct tn__pool_endpoint *endpoint,
+                         const struct tn__pool_waiter *own)
+{
+    uint64_t woken = 0;
+    for (const struct tn__pool_waiter *waiter = endpoint->waiters; waiter != NULL;
+         waiter = waiter->next) {
+        uint64_t queue = waiter->queued != 0 ? waiter->queued : UINT64_C(1) << 32;
+        if (waiter != own && (woken & queue) == 0) {
+            woken |= queue;
+            (void)eventfd_write(waiter->wake, 1);
+        }
+    }
+}
+
 void tn__pool_wake(const struct tn__pool_endpoint *endpoint, const struct tn__pool_waiter *own)
 {
     for (const struct tn__pool_waiter *waiter = endpoint->waiters; waiter != NULL;
@@ -132,7 +146,7 @@ static void sweep_endpoint(struct tn__pool *pool, struct tn__pool_endpoint *endp
         } else {
             *link = connection->next;
             tn__pool_discard(pool, connection);
-            tn__pool_wake(endpoint, NULL);
+            tn__pool_wake_first(endpoint, NULL);
         }
     }
 }
@@ -220,6 +234,24 @@ bool tn__pool_has_answered(const struct tn__http *http, tn_time since)
     bool has_answered = endpoint != NULL && endpoint->answered_at > since;
     tn__pool_unlock(http->tls.pool);
     return has_answered;
+}
+
+bool tn__pool_note_cancellation(const struct tn__http *http, tn_time since)
+{
+    tn_time now = tn__pool_lock(http->tls.pool);
+    struct tn__pool_endpoint *endpoint = tn__pool_find(http->tls.pool, http);
+    bool is_silent = false;
+    if (endpoint != NULL) {
+        if (endpoint->answered_at > endpoint->cancelled_at) {
+            endpoint->unanswered_ns = 0;
+        }
+        since = tn__larger(since, tn__larger(endpoint->answered_at, endpoint->cancelled_at));
+        endpoint->unanswered_ns += now - tn__smaller(since, now);
+        endpoint->cancelled_at = now;
+        is_silent = endpoint->unanswered_ns >= TN_POOL_UNANSWERED_NS;
+    }
+    tn__pool_unlock(http->tls.pool);
+    return is_silent;
 }
 
 void tn__pool_return(struct tn__pool *pool, struct tn__connection *connection)

@@ -36,6 +36,9 @@
 /* Less than the 60 s after which a member, and many a proxy, closes an idle connection. */
 #define TN_POOL_IDLE_NS (30 * TN_SECOND)
 
+/* An endpoint is silent if cancelled requests have waited so long without any answer of it. */
+#define TN_POOL_UNANSWERED_NS (750 * TN_MILLISECOND)
+
 /* `on_warning` may be NULL. NULL: out of memory. */
 struct tn__pool *tn__pool_open(void (*on_warning)(const char *text, void *data), void *data);
 
@@ -53,6 +56,10 @@ void tn__pool_return(struct tn__pool *pool, struct tn__connection *connection);
 
 /* Has any call that has returned its connection got an answer from this endpoint `since` then? */
 bool tn__pool_has_answered(const struct tn__http *http, tn_time since);
+
+/* A request that began `since` then was cancelled before its answer. A program may cancel each call
+ * before its timeout, so these waits add up. True: their sum counts as a timeout. */
+bool tn__pool_note_cancellation(const struct tn__http *http, tn_time since);
 
 enum tn__pool_fault {
     TN_POOL_ENDED,   /* a connection had ended before its request, as idle ones may */

@@ -51,7 +51,6 @@ struct borrower {
     uint32_t asked; /* the set of addresses that have had their turn */
     uint32_t addresses_version;
     tn_time next_address_at; /* the end of the last address's share; 0: it has failed */
-    uint32_t queued;         /* the address whose bound the request waits for, as a set */
 
     struct tn__connection *result;
     int error; /* of the most telling own connection that has failed, with `why` */
@@ -86,7 +85,7 @@ static void end_attempt(const struct borrower *borrower, const struct tn__connec
         link = &(*link)->next;
     }
     *link = connection->next;
-    tn__pool_wake(borrower->endpoint, &borrower->waiter);
+    tn__pool_wake_first(borrower->endpoint, &borrower->waiter);
 }
 
 static void leave_address(const struct tn__connection *connection)
@@ -150,7 +149,7 @@ static void park(struct borrower *borrower, struct tn__connection *connection, b
     } else {
         connection->is_new = false;
         connection->is_parked = true;
-        tn__pool_wake(endpoint, &borrower->waiter);
+        tn__pool_wake_first(endpoint, &borrower->waiter);
     }
 }
 
@@ -196,22 +195,22 @@ static int begin_own(struct borrower *borrower, tn_time now)
     struct tn__pool_endpoint *endpoint = borrower->endpoint;
     uint32_t left = count_addresses_left(borrower);
     if (left > 0 && now >= borrower->next_address_at) {
-        borrower->queued = 1U << tn__lock_endpoints_best(&endpoint->choice, borrower->asked);
-        borrower->asked |= borrower->queued;
+        borrower->waiter.queued = 1U << tn__lock_endpoints_best(&endpoint->choice, borrower->asked);
+        borrower->asked |= borrower->waiter.queued;
         borrower->next_address_at =
             tn__smaller(tn__http_share(borrower->deadline, left), now + ADDRESS_NS_MAX);
     }
-    if (borrower->queued == 0 ||
-        !may_begin(borrower, (uint32_t)__builtin_ctz(borrower->queued), now)) {
+    if (borrower->waiter.queued == 0 ||
+        !may_begin(borrower, (uint32_t)__builtin_ctz(borrower->waiter.queued), now)) {
         return TN_OK;
     }
-    const struct tn__route route = {endpoint,
-                                    endpoint->addresses[__builtin_ctz(borrower->queued)].address};
+    const struct tn__route route = {
+        endpoint, endpoint->addresses[__builtin_ctz(borrower->waiter.queued)].address};
     struct tn__connection *connection = tn__connection_open(&route, now);
     if (connection == NULL) {
         return fail_for_shortage(borrower->http);
     }
-    borrower->queued = 0;
+    borrower->waiter.queued = 0;
     borrower->driven[borrower->driven_count++] = connection;
     connection->next = endpoint->attempts;
     endpoint->attempts = connection;
@@ -251,7 +250,7 @@ static bool join_waiters(struct borrower *borrower)
 
 static bool has_own(const struct borrower *borrower)
 {
-    bool has_one = borrower->queued != 0;
+    bool has_one = borrower->waiter.queued != 0;
     for (uint32_t i = 0; i < borrower->driven_count; i++) {
         has_one = has_one || borrower->driven[i]->is_new;
     }
@@ -277,10 +276,22 @@ static int fail_or_await_lookup(struct borrower *borrower, tn_time now)
     return tn__http_fail(http, borrower->error, "%s", borrower->why);
 }
 
+/* Only the first waiter of an address's queue looks at the bound again and again. */
+static bool leads_queue(const struct borrower *borrower)
+{
+    const struct tn__pool_waiter *first = borrower->endpoint->waiters;
+    while (first != NULL && first->queued != borrower->waiter.queued) {
+        first = first->next;
+    }
+    return borrower->waiter.queued != 0 &&
+           (first == &borrower->waiter || borrower->waiter.wake < 0);
+}
+
 /* Decide what the next poll waits for. An error ends the request. */
 static int plan(struct borrower *borrower, tn_time now)
 {
     struct tn__pool_endpoint *endpoint = borrower->endpoint;
+    uint32_t former_queue = borrower->waiter.queued;
     tn__pool_take_lookup(endpoint);
     if (!tn__pool_look_up(endpoint, borrower->http, borrower->begun_at) ||
         !join_waiters(borrower)) {
@@ -288,16 +299,19 @@ static int plan(struct borrower *borrower, tn_time now)
     }
     if (borrower->addresses_version != endpoint->addresses_version) {
         borrower->addresses_version = endpoint->addresses_version;
-        borrower->asked = borrower->queued = 0;
+        borrower->asked = borrower->waiter.queued = 0;
         borrower->next_address_at = 0;
     }
     claim_parked(borrower);
     int error = begin_own(borrower, now);
+    if (former_queue != 0 && former_queue != borrower->waiter.queued) {
+        tn__pool_wake_first(endpoint, &borrower->waiter);
+    }
     bool has_address_left = count_addresses_left(borrower) > 0;
     borrower->poll_until = has_address_left
                                ? tn__smaller(borrower->next_address_at, borrower->deadline)
                                : borrower->deadline;
-    if (borrower->queued != 0) { /* a connection in progress gets older, or expires */
+    if (leads_queue(borrower)) { /* a connection in progress gets older, or expires */
         borrower->poll_until = tn__smaller(borrower->poll_until, now + STAGGER_NS);
     }
     if (error == TN_OK && !has_address_left && !has_own(borrower)) {
@@ -319,6 +333,7 @@ static void finish(struct borrower *borrower, int error)
         }
         *link = waiter->next;
         (void)close(waiter->wake);
+        tn__pool_wake_first(borrower->endpoint, NULL);
     }
     for (uint32_t i = 0; i < borrower->driven_count; i++) {
         park(borrower, borrower->driven[i], error == TN_ERROR_TIMEOUT);

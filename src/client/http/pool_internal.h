@@ -20,6 +20,7 @@ struct tn__pool_waiter {
     int wake;                      /* an eventfd: the endpoint has changed */
     bool takes_idle;               /* it accepts a connection that others have used */
     struct tn__connection *handed; /* by another thread; NULL: none yet */
+    uint32_t queued;               /* the address whose bound it waits for, as a set */
 };
 
 struct tn__pool_address {
@@ -45,6 +46,8 @@ struct tn__pool_endpoint {
     int lookup_error;        /* of the last one, as of getaddrinfo(3) */
 
     tn_time answered_at;             /* the last answer on a connection that was returned */
+    tn_time unanswered_ns;           /* for how long cancelled requests have waited since then */
+    tn_time cancelled_at;            /* the end of the last of these waits */
     struct tn__connection *attempts; /* in progress, or parked */
     struct tn__connection *idle;     /* the last one that was returned is the first */
     struct tn__pool_waiter *waiters; /* the oldest first */
@@ -81,6 +84,12 @@ bool tn__pool_may_go_on(const struct tn__pool *pool, const struct tn__connection
 
 /* Wake the endpoint's waiters, except `own`, which may be NULL. */
 void tn__pool_wake(const struct tn__pool_endpoint *endpoint, const struct tn__pool_waiter *own);
+
+/* A connection in progress has ended or is parked, or a waiter has left its queue. Wake only the
+ * first of the other waiters in each address's queue, and the first that is in none. To wake all
+ * would let hundreds of them keep the mutex from the threads that make the handshakes. */
+void tn__pool_wake_first(const struct tn__pool_endpoint *endpoint,
+                         const struct tn__pool_waiter *own);
 
 /* NULL: out of memory. */
 struct tn__pool_endpoint *tn__pool_find(struct tn__pool *pool, const struct tn__http *http);

@@ -7,9 +7,7 @@
  * 3. If the write is not done, its leases are revoked, also those whose grant had no answer. An
  *    unknown write keeps them, because a revocation would delete its keys.
  * 4. Grants and write leave the end of the call's time to these revocations. A revocation that
- *    fails is not reported: the lease has no key, and ends with its TTL.
- *
- * python/tenure/_ttl.py has the same rules. */
+ *    fails is not reported: the lease has no key, and ends with its TTL. */
 #ifndef TN_CLIENT_TTL_LEASES_H
 #define TN_CLIENT_TTL_LEASES_H
 

@@ -22,14 +22,17 @@ void tn__exchange_fail(struct tn__exchange *exchange, enum tn__lock_event_kind k
 bool tn__exchange_result(struct tn__exchange *exchange, int result)
 {
     struct tn__lock_event *event = &exchange->event;
-    bool is_lost = result == TN_ERROR_CLOSED || tn__is_gateway_error(result, &exchange->answer);
+    bool is_of_gateway = tn__is_gateway_error(result, &exchange->answer);
+    bool is_lost = result == TN_ERROR_CLOSED || is_of_gateway;
     event->kind = result == TN_OK                ? TN_LOCK_GOT_OK
                   : result == TN_ERROR_TIMEOUT   ? TN_LOCK_GOT_TIMEOUT
                   : result == TN_ERROR_CANCELLED ? TN_LOCK_GOT_CANCELLED
                   : is_lost                      ? TN_LOCK_GOT_CLOSED
                                                  : TN_LOCK_GOT_UNREACHABLE;
+    event->error = is_of_gateway ? "busy" : exchange->node->is_witness ? "witness" : NULL;
     event->text = result == TN_OK ? NULL : exchange->node->why;
     event->is_witness = exchange->node->is_witness;
+    event->is_silent = result == TN_ERROR_CANCELLED && exchange->node->is_silent;
     event->sent = exchange->answer.sent;
     return result == TN_OK;
 }
@@ -60,11 +63,13 @@ void tn__exchange_refusal(struct tn__exchange *exchange)
         tn__caller_explain_no_space(keeper->caller, message, explained);
         message = explained;
     }
-    tn__exchange_fail(
-        exchange, may_retry(exchange) ? TN_LOCK_GOT_UNAVAILABLE : TN_LOCK_GOT_REFUSED,
-        tn__lock_is_in_queue(&keeper->client) ? "store" : tn__json_text(error, "error", "unknown"),
-        "\"%s\" can't be locked through %.100s: %s%s", keeper->name, exchange->node->endpoint,
-        message, lacks_user ? ". Authentication is on: give --user NAME" : "");
+    bool is_of_store =
+        tn__lock_is_in_queue(&keeper->client) || tn__reason_of(error) == TN_REFUSED_PASSWORD;
+    tn__exchange_fail(exchange, may_retry(exchange) ? TN_LOCK_GOT_UNAVAILABLE : TN_LOCK_GOT_REFUSED,
+                      is_of_store ? "store" : tn__json_text(error, "error", "unknown"),
+                      "\"%s\" can't be locked through %.100s: %s%s", keeper->name,
+                      exchange->node->endpoint, message,
+                      lacks_user ? ". Authentication is on: give --user NAME" : "");
 }
 
 bool tn__exchange_log_in(struct tn__exchange *exchange)

@@ -84,6 +84,10 @@ void tn__keeper_init(struct tn__keeper *keeper, struct tn__caller *caller, const
  * and `why` are set. */
 bool tn__keeper_lock(struct tn__keeper *keeper, tn_time until);
 
+/* The API's name of that failure. Unlike `error`, it names the last fault of a wait whose time is
+ * over. */
+const char *tn__keeper_code(const struct tn__keeper *keeper);
+
 /* Has the wait ended at a key without a lease? That key does not expire, so a longer wait would not
  * help. */
 bool tn__keeper_is_blocked_by_data(const struct tn__keeper *keeper);

@@ -164,6 +164,21 @@ void tn__keeper_word_reason(struct tn__keeper *keeper)
                     why == TN_LOCK_WHY_HELD_ALL_TIME || why == TN_LOCK_WHY_OTHER_KIND;
 }
 
+const char *tn__keeper_code(const struct tn__keeper *keeper)
+{
+    const struct tn__lock_reason *reason = &keeper->client.reason;
+    switch (reason->why) {
+    case TN_LOCK_WHY_REFUSED:
+        return strcmp(reason->error, "store") == 0 && *keeper->refusal != '\0' ? keeper->refusal
+                                                                               : reason->error;
+    case TN_LOCK_WHY_UNREACHABLE:
+    case TN_LOCK_WHY_NOT_READY:
+        return *reason->error != '\0' ? reason->error : "unreachable";
+    default:
+        return keeper->error;
+    }
+}
+
 void tn__keeper_report(struct tn__keeper *keeper)
 {
     const struct tn__lock_client *client = &keeper->client;

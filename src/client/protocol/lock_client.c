@@ -126,7 +126,9 @@ enum tn__lock_outcome tn__lock_note_failure(struct tn__lock_client *client,
     enum tn__lock_why why = tn__lock_is_answer(event)            ? TN_LOCK_WHY_REFUSED
                             : event->kind == TN_LOCK_GOT_TIMEOUT ? TN_LOCK_WHY_NO_ANSWER
                                                                  : TN_LOCK_WHY_UNREACHABLE;
-    tn__lock_note(client, why, event);
+    if (!event->is_witness || client->reason.why == TN_LOCK_WHY_NONE) {
+        tn__lock_note(client, why, event); /* a witness must not hide the fault of a server */
+    }
     client->wait.is_unanswered =
         event->kind == TN_LOCK_GOT_CLOSED || event->kind == TN_LOCK_GOT_END;
     client->wait.witnesses |= (uint32_t)event->is_witness << client->last_call.endpoint;
@@ -174,7 +176,7 @@ static bool shows_endpoint_fault(const struct tn__lock_event *event)
 static void rate_called_endpoint(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
     uint32_t endpoint = client->last_call.endpoint;
-    if (event->kind == TN_LOCK_GOT_TIMEOUT || tn__lock_is_answer(event)) {
+    if (event->kind == TN_LOCK_GOT_TIMEOUT || event->is_silent || tn__lock_is_answer(event)) {
         tn__lock_endpoints_note(client->options.endpoints, endpoint, !tn__lock_is_answer(event));
     }
     if (event->kind == TN_LOCK_GOT_TIMEOUT) {

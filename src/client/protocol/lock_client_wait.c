@@ -18,6 +18,9 @@
 /* However short a wait is, an endpoint gets this long for its first answer. */
 #define LOCK_SHARE_NS_MIN (50 * TN_MILLISECOND)
 
+/* A wait of this length leaves time for a vote, even among distant members. */
+#define LOCK_VOTE_NS TN_SECOND
+
 static bool is_lock_wait_over(const struct tn__lock_client *client)
 {
     return client->wait.until != TN_LOCK_ONCE && client->now + TN_MILLISECOND >= client->wait.until;
@@ -154,6 +157,15 @@ static void on_holder_at_limit(struct tn__lock_client *client, const struct tn__
     fail_at_limit(client);
 }
 
+/* A short wait may end before the members have voted on a free lock. A try waits for that vote, so
+ * it follows if it has a limit. Otherwise a try would get a lock that a short wait does not. */
+static bool needs_last_try(const struct tn__lock_client *client)
+{
+    const struct tn__lock_wait *wait = &client->wait;
+    return client->options.limits_tries && wait->span_ns > 0 &&
+           wait->until < wait->begun_at + LOCK_VOTE_NS;
+}
+
 /* A member without a majority lets the wait time out as well, so "held" needs more than that. */
 static void on_health_at_limit(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
@@ -165,6 +177,9 @@ static void on_health_at_limit(struct tn__lock_client *client, const struct tn__
     } else if (tn__lock_is_in_queue(client)) { /* the holder's key was seen */
         tn__lock_note(client, TN_LOCK_WHY_HELD_ALL_TIME, NULL);
         fail_at_limit(client);
+    } else if (needs_last_try(client)) {
+        client->reason.why = TN_LOCK_WHY_NONE;
+        request_lock(client);
     } else {
         tn__lock_call(client, TN_LOCK_OP_WHO, client->now + TN_LOCK_HEALTH_NS, on_holder_at_limit);
     }

@@ -25,7 +25,7 @@
 /* This long after the last timeout, the silent endpoints may well have recovered. */
 #define TN_LOCK_SILENCE_NS (10 * TN_SECOND)
 
-/* For so long the answers of an endpoint are trusted. Python's client has the same times. */
+/* For so long the answers of an endpoint are trusted. */
 #define TN_LOCK_PROBES_TRUST_NS TN_SECOND
 #define TN_LOCK_STATUS_TRUST_NS (60 * TN_SECOND)
 

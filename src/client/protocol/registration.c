@@ -103,7 +103,8 @@ static enum tn__registration_step registration_in_start(struct tn__registration 
                                                         tn_time now)
 {
     bool is_done = outcome == TN_REGISTRATION_GOT_OK;
-    if (registration->state == TN_REGISTRATION_FIRST_GRANT) {
+    if (registration->state == TN_REGISTRATION_FIRST_GRANT &&
+        outcome != TN_REGISTRATION_GOT_CANCELLED) {
         return is_done || outcome == TN_REGISTRATION_GOT_CONFLICT
                    ? registration_enter(registration, TN_REGISTRATION_FIRST_PUT)
                    : registration_end(registration, TN_REGISTRATION_END_NOT_STARTED);
@@ -157,7 +158,8 @@ static enum tn__registration_step registration_in_check(struct tn__registration 
 static enum tn__registration_step registration_in_close(struct tn__registration *registration,
                                                         enum tn__registration_outcome outcome)
 {
-    if (outcome == TN_REGISTRATION_GOT_REFUSAL || outcome == TN_REGISTRATION_GOT_FAILURE) {
+    if (outcome == TN_REGISTRATION_GOT_REFUSAL || outcome == TN_REGISTRATION_GOT_FAILURE ||
+        outcome == TN_REGISTRATION_GOT_CANCELLED) {
         return registration_end(registration, TN_REGISTRATION_END_UNKNOWN);
     }
     if (registration->state == TN_REGISTRATION_REVOKING) {

@@ -7,7 +7,8 @@
  *
  * The host reports how each step has ended, and gets the next one:
  *
- *   the start    FIRST_GRANT -> FIRST_PUT -> WAITING, or after a failed put ABORTING -> ENDED
+ *   the start    FIRST_GRANT -> FIRST_PUT -> WAITING, or ABORTING -> ENDED after a failed put
+ *                or a cancelled grant
  *   a check      WAITING -> RENEWING [-> GRANTING] -> READING [-> WRITING] -> WAITING
  *   the close    REVOKING -> LAST_READ [-> DELETING] -> ENDED
  *
@@ -19,8 +20,7 @@
  * inv.G2  A check that finds the key with this lease and the wanted value writes nothing.
  * inv.G3  After the start, only the close leads to ENDED.
  *
- * tests/unit/client/protocol/registration_trials.txt has examples, which the Python client passes,
- * too. */
+ * tests/unit/client/protocol/registration_trials.txt has examples. */
 #ifndef TN_CLIENT_REGISTRATION_H
 #define TN_CLIENT_REGISTRATION_H
 
@@ -34,10 +34,11 @@
 /* How a step has ended. */
 enum tn__registration_outcome {
     TN_REGISTRATION_GOT_OK,
-    TN_REGISTRATION_GOT_NO_LEASE, /* the store does not have the lease, and has done nothing */
-    TN_REGISTRATION_GOT_CONFLICT, /* the lease of a grant exists, or a condition does not hold */
-    TN_REGISTRATION_GOT_REFUSAL,  /* each member would refuse it: a missing right, a full store */
-    TN_REGISTRATION_GOT_FAILURE,  /* no member has served it; it may be done, or may be done yet */
+    TN_REGISTRATION_GOT_NO_LEASE,  /* the store does not have the lease, and has done nothing */
+    TN_REGISTRATION_GOT_CONFLICT,  /* the lease of a grant exists, or a condition does not hold */
+    TN_REGISTRATION_GOT_REFUSAL,   /* each member would refuse it: a missing right, a full store */
+    TN_REGISTRATION_GOT_FAILURE,   /* no member has served it; it may be done, or may be done yet */
+    TN_REGISTRATION_GOT_CANCELLED, /* a failure that the program has caused */
 
     /* A read has one of these in place of OK. */
     TN_REGISTRATION_GOT_SAME,        /* this lease, and the wanted value */

@@ -26,7 +26,7 @@
  *
  * The host must let one call at a time use an object (O9), send the same body in each copy, and
  * send no copy or plain write that was not a step. tests/unit/client/protocol/write_trials.txt has
- * examples, which the Python client passes, too. */
+ * examples. */
 #ifndef TN_CLIENT_WRITE_CLIENT_H
 #define TN_CLIENT_WRITE_CLIENT_H
 

@@ -19,6 +19,7 @@ static const struct tn__call_kind kinds[] = {
     [TN_CALL_REGISTER] = {.perform = tn__perform_register},
     [TN_CALL_UPDATE] = {.perform = tn__perform_update},
     [TN_CALL_UNREGISTER] = {.perform = tn__perform_unregister, .is_urgent = true, .goes_on = true},
+    [TN_CALL_TABLES] = {.perform = tn__perform_tables},
 };
 
 /* ---- The copy -------------------------------------------------------------------------------- */
@@ -153,6 +154,7 @@ void tn__call_free(struct tn_call *call)
     free(result->pair);
     free(result->list);
     free(result->holder);
+    free(result->table);
     refer(&call->operation, false);
     while (call->copies != NULL) {
         struct tn__copy *copy = call->copies;
@@ -178,7 +180,7 @@ static const char *find_unread_field(const struct tn_operation *operation)
         unsigned readers;
     } fields[] = {
         {"key", operation->key != NULL,
-         KIND(GET) | KIND(LIST) | KIND(WATCH) | KIND(HOLDER) | KIND(LOCK) | KIND(REGISTER)},
+         KIND(GET) | KIND(LIST) | KIND(WATCH) | KIND(HOLDER) | KIND(LOCK) | KIND(REGISTER) | KIND(TABLES)},
         {"value", operation->value != NULL, KIND(REGISTER) | KIND(UPDATE)},
         {"options", operation->options != NULL, KIND(HOLDER) | KIND(LOCK) | KIND(REGISTER)},
         {"is_prefix", operation->is_prefix, KIND(LIST) | KIND(WATCH)},
@@ -223,7 +225,7 @@ static int read_operation(const struct tn_size *sizes, const struct tn_operation
     if ((own->writes != NULL || own->outer != NULL) && own->count == 0) {
         return tn__why_fail(why, TN_ERROR_INVALID, "the operation has an array, but count is 0");
     }
-    if ((own->kind == TN_CALL_LOCK || own->kind == TN_CALL_HOLDER) && own->key != NULL &&
+    if (((KIND(LOCK) | KIND(HOLDER) | KIND(TABLES)) >> own->kind & 1U) != 0 && own->key != NULL &&
         memchr(own->key, 0, own->key_bytes) != NULL) {
         return tn__why_fail(why, TN_ERROR_INVALID, "the name of a lock can't have a zero byte");
     }

@@ -28,6 +28,7 @@
 struct search {
     const char *name;
     const char *table; /* NULL: all tables, and the durable lock */
+    bool *has_answer;  /* of any endpoint, in any attempt */
     struct tn__http *node;
     tn_time deadline;
     int result;                     /* of the last request, as of tn__call_endpoint() */
@@ -44,6 +45,7 @@ static bool call(struct search *search, const char *path, json_t *body)
     json_decref(search->answer->json);
     search->result = tn__call_endpoint(search->node, body != NULL ? "POST" : "GET", path, body,
                                        search->deadline, search->answer);
+    *search->has_answer |= search->result == TN_OK;
     return search->result == TN_OK && search->answer->status == 200;
 }
 
@@ -174,7 +176,7 @@ static bool search_tenured(struct search *search, const json_t *status)
            confirm_free(search, status);
 }
 
-/* `wanted` is a search with only its name and table. The answer has the array `holders`. */
+/* `wanted` is a search with only its first three fields. The answer has the array `holders`. */
 static int search_endpoint(const void *wanted, struct tn__http *node, tn_time deadline,
                            struct tn__call_answer *answer)
 {
@@ -235,7 +237,8 @@ static struct tn_holder *decode_holders(const json_t *found)
 int tn__perform_holder(struct tn__scope *scope, const struct tn_operation *operation,
                        struct tn_result *result)
 {
-    struct search wanted = {.name = operation->key};
+    bool has_answer = false;
+    struct search wanted = {.name = operation->key, .has_answer = &has_answer};
     char complaint[TN_HTTP_WHY_BYTES];
     struct tn__text text;
     tn__text_init(&text, complaint, sizeof(complaint));
@@ -256,6 +259,8 @@ int tn__perform_holder(struct tn__scope *scope, const struct tn_operation *opera
         error = result->holder != NULL ? TN_OK : tn__why_shortage(scope->why, ENOMEM);
     } else if (wanted.table != NULL && strcmp(scope->code, "not_found") == 0) {
         error = TN_ERROR_INVALID; /* there is no such table */
+    } else if (error == TN_ERROR_TIMEOUT) {
+        (void)snprintf(scope->code, sizeof(scope->code), has_answer ? "no_quorum" : "unreachable");
     }
     json_decref(answer);
     return error;

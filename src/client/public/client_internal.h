@@ -116,7 +116,7 @@ typedef int tn__performer(struct tn__scope *scope, const struct tn_operation *op
                           struct tn_result *result);
 
 tn__performer tn__perform_get, tn__perform_list, tn__perform_write, tn__perform_watch,
-    tn__perform_holder;
+    tn__perform_holder, tn__perform_tables;
 
 /* The length of the key of an operation or a change. 0: it is empty or NULL. */
 static inline size_t tn__key_bytes(const char *key, size_t key_bytes)

@@ -84,8 +84,9 @@ struct tn_lock {
     tn_time held_until;
     tn_time alarm_at; /* when the timer expires */
     tn_time deadline;
-    int timer; /* -1: tn_lock_fd() has not been called */
-    int wake;  /* -1: none. Only the renewer changes it */
+    int timer;                       /* -1: tn_lock_fd() has not been called */
+    int wake;                        /* -1: none. Only the renewer changes it */
+    char trouble[TN_HTTP_WHY_BYTES]; /* the keeper's `why` after the last renewal */
 
     struct tn__keeper keeper; /* any thread may read its name and its options */
     char texts[];             /* the name, the table and the label */
@@ -111,6 +112,7 @@ static bool publish(struct tn_lock *lock)
     pthread_mutex_lock(&lock->mutex);
     tn_time now = tn__clock_now();
     tn_time former = lock->alarm_at;
+    tn__visible_copy(lock->trouble, sizeof(lock->trouble), lock->keeper.why);
     if (client->state == TN_GRANT_LOST) {
         lock->deadline = lock->held_until = 0;
         set_alarm(lock, 0);
@@ -175,6 +177,15 @@ static void renew(struct tn_lock *lock, pthread_mutex_t *mutex)
         pthread_mutex_lock(mutex);
     }
     (void)choose_wake(lock, false);
+    pthread_mutex_lock(&lock->mutex);
+    bool is_lost = lock->state == LOCK_RENEWED;
+    pthread_mutex_unlock(&lock->mutex);
+    if (is_lost) {
+        char trouble[sizeof(lock->trouble)];
+        tn_lock_trouble(lock, trouble, sizeof(trouble));
+        tn__caller_warn(keeper->caller, "the lock \"%s\" is not held any more: %s", keeper->name,
+                        trouble);
+    }
 }
 
 static void *run_renewer(void *context)
@@ -235,6 +246,22 @@ bool tn_lock_held(struct tn_lock *lock, uint64_t *token, tn_time *deadline)
         *deadline = end;
     }
     return is_held;
+}
+
+void tn_lock_trouble(struct tn_lock *lock, char *why, size_t why_size)
+{
+    struct tn__why reason = tn__why_begin(why, why_size);
+    if (lock == NULL) {
+        return;
+    }
+    if (tn__client_is_over(lock->client)) {
+        (void)tn__client_check(lock->client, reason);
+        return;
+    }
+    pthread_mutex_lock(&lock->mutex);
+    (void)tn__why_fail(reason, TN_OK, "%s",
+                       lock->trouble[0] != '\0' ? lock->trouble : "no renewal came in time");
+    pthread_mutex_unlock(&lock->mutex);
 }
 
 static int open_timer(struct tn_lock *lock)
@@ -517,8 +544,7 @@ static int fail_wait(struct tn__scope *scope, const struct tn__keeper *keeper)
         {"timeout", TN_ERROR_TIMEOUT, NULL},
     };
     int error = keeper->is_refused ? TN_ERROR_DENIED : TN_ERROR_TIMEOUT;
-    const char *code =
-        strcmp(keeper->error, "store") == 0 && keeper->is_refused ? keeper->refusal : keeper->error;
+    const char *code = tn__keeper_code(keeper);
     for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++) {
         if (strcmp(errors[i].word, keeper->error) == 0) {
             error = errors[i].error;

@@ -174,6 +174,8 @@ static enum tn__registration_outcome judge_error(int error)
     case TN_ERROR_DENIED:
     case TN_ERROR_TOO_LARGE:
         return TN_REGISTRATION_GOT_REFUSAL;
+    case TN_ERROR_CANCELLED:
+        return TN_REGISTRATION_GOT_CANCELLED;
     default:
         return TN_REGISTRATION_GOT_FAILURE;
     }

@@ -7,6 +7,7 @@
  * Keys with a TTL need leases: see client/keys/ttl_leases.h. */
 #define _GNU_SOURCE
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <tenure/version.h>
@@ -239,6 +240,20 @@ static json_t *make_transaction(const struct changes *changes, struct tn__ttl_le
     return transaction;
 }
 
+/* `revision` is the key's present one. */
+static int explain_conflict(const struct tn_write *write, json_int_t revision, struct tn__why why)
+{
+    char other[80];
+    (void)snprintf(other, sizeof(other), "has revision %lld, not %lld", (long long)revision,
+                   (long long)write->revision);
+    const char *state = revision == 0                   ? "does not exist"
+                        : expected_revision(write) == 0 ? "exists already"
+                                                        : other;
+    return tn__why_fail(why, TN_ERROR_CONFLICT,
+                        "the key \"%.*s\" %s, so nothing was written: read it again",
+                        (int)tn__smaller(write->key_bytes, 300), write->key, state);
+}
+
 /* The error of a transaction whose branch "failure" has these responses. */
 static int explain_failure(const struct changes *changes, const json_t *responses, size_t *conflict,
                            struct tn__why why)
@@ -259,12 +274,10 @@ static int explain_failure(const struct changes *changes, const json_t *response
         }
         const json_t *range = json_object_get(json_array_get(responses, next++), "response_range");
         const json_t *pair = json_array_get(json_object_get(range, "kvs"), 0);
-        if (tn__json_integer(pair, "mod_revision") != expected_revision(&write)) {
+        json_int_t revision = tn__json_integer(pair, "mod_revision");
+        if (revision != expected_revision(&write)) {
             *conflict = i;
-            return tn__why_fail(
-                why, TN_ERROR_CONFLICT,
-                "the key \"%.*s\" does not have the expected revision: read it again",
-                (int)write.key_bytes, write.key);
+            return explain_conflict(&write, revision, why);
         }
     }
     return tn__why_fail(why, TN_ERROR_CONFLICT, "a condition does not hold: read the keys again");

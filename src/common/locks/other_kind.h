@@ -1,5 +1,5 @@
 /* The check for the other kind of lock, by which a plain lock and a durable lock of one name
- * exclude each other. `tenure lock` runs these decisions, and Python's _other_kind.py has the same.
+ * exclude each other. The library and `tenure lock` run these decisions.
  *
  * A client first takes its lock, and then checks:
  *

@@ -139,8 +139,8 @@ static void a_returned_connection_goes_to_the_oldest_waiter_that_takes_it(void *
     (void)state;
     struct tn__connection other;
     struct tn__pool_waiter last = {.wake = eventfd(0, EFD_NONBLOCK), .takes_idle = true};
-    struct tn__pool_waiter served = {&last, eventfd(0, EFD_NONBLOCK), true, &other};
-    struct tn__pool_waiter first = {&served, eventfd(0, EFD_NONBLOCK), false, NULL};
+    struct tn__pool_waiter served = {&last, eventfd(0, EFD_NONBLOCK), true, &other, 0};
+    struct tn__pool_waiter first = {&served, eventfd(0, EFD_NONBLOCK), false, NULL, 0};
     eventfd_t count;
     use("a:1");
     get("a GET /", "200 ");
@@ -486,6 +486,29 @@ static void a_request_that_ends_leaves_the_other_waiters_and_wakes_them(void **s
     close(other.wake);
 }
 
+static void a_request_that_ends_wakes_only_the_first_waiter_of_each_queue(void **state)
+{
+    (void)state;
+    const uint32_t queues[] = {2, 2, 0, 4, 0, 4};
+    const bool is_woken[] = {true, false, true, true, false, false};
+    struct tn__pool_waiter waiters[6];
+    eventfd_t count;
+    use("x:1");
+    assert_int_not_equal(connect_within(1), TN_OK);
+    for (size_t i = 0; i < 6; i++) {
+        waiters[i] = (struct tn__pool_waiter){.next = i < 5 ? &waiters[i + 1] : NULL,
+                                              .wake = eventfd(0, EFD_NONBLOCK),
+                                              .queued = queues[i]};
+    }
+    tn__pool_find(pool, &http)->waiters = waiters;
+    assert_int_not_equal(connect_within(1), TN_OK);
+    tn__pool_find(pool, &http)->waiters = NULL;
+    for (size_t i = 0; i < 6; i++) {
+        assert_int_equal(eventfd_read(waiters[i].wake, &count) == 0, is_woken[i]);
+        close(waiters[i].wake);
+    }
+}
+
 static void parked_connections_that_become_ready_are_kept(void **state)
 {
     (void)state;
@@ -563,6 +586,7 @@ int main(void)
         WITH_POOL(a_parked_connection_that_fails_does_not_count_against_its_address),
         WITH_POOL(a_parked_connection_that_a_later_one_has_overtaken_is_dropped),
         WITH_POOL(a_request_that_ends_leaves_the_other_waiters_and_wakes_them),
+        WITH_POOL(a_request_that_ends_wakes_only_the_first_waiter_of_each_queue),
         WITH_POOL(parked_connections_that_become_ready_are_kept),
         WITH_POOL(a_cancelled_call_does_not_blame_its_address),
         WITH_POOL(a_call_without_time_takes_an_idle_connection_in_spite_of_a_parked_one),

@@ -384,7 +384,7 @@ static void the_queue_is_read_only_while_the_own_key_exists(void **state)
     }
     EVENT.queue.modes[3] = EVENT.queue.modes[0];
     ASK(READ_QUEUE, "POST *", NO_LEADER, UNAVAILABLE);
-    ASK(READ_QUEUE, "POST *", "200 {}", NOT_FOUND);
+    ASK(READ_QUEUE, "POST *", "200 {'header':{}}", NOT_FOUND);
 }
 
 static void a_waiter_watches_its_blockers_from_the_next_revision(void **state)

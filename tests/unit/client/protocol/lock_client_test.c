@@ -232,6 +232,19 @@ static void the_late_answer_of_a_renewal_counts(void **state)
     assert_true(client.action.deadline - now > late.now - late.sent);
 }
 
+static void a_late_end_is_obeyed(void **state)
+{
+    (void)state;
+    hold_adoptable();
+    ANSWER(RENEW, 0, TIMEOUT);
+    expect_adoption_at_once(1);
+    TAKE(TIMEOUT);
+    assert_true(client.action.resumes);
+    ANSWER(RENEW, 0, ENDING);
+    assert_true(client.state == TN_GRANT_ENDING && client.dismissed);
+    assert_int_equal(client.action.deadline, TN_TIME_NEVER);
+}
+
 static void a_member_with_little_time_is_asked_again_if_others_are_slow(void **state)
 {
     (void)state;
@@ -654,6 +667,7 @@ int main(void)
         cmocka_unit_test(a_new_lock_does_not_continue_one_that_has_expired),
         cmocka_unit_test(a_silent_member_is_left_after_a_tenth),
         cmocka_unit_test(the_late_answer_of_a_renewal_counts),
+        cmocka_unit_test(a_late_end_is_obeyed),
         cmocka_unit_test(a_member_with_little_time_is_asked_again_if_others_are_slow),
         cmocka_unit_test(slow_members_get_longer_timeouts),
         cmocka_unit_test(the_last_attempt_has_time_for_a_distant_member),

@@ -163,6 +163,33 @@ static void the_end_of_a_wait_names_a_holder_only_if_one_is_known(void **state)
     assert_string_equal(client.reason.text, "no majority");
 }
 
+static void wait_out_50_ms(void)
+{
+    START(1, 50 * MS, .limits_tries = true);
+    queue_at(0, "a");
+    now = client.wait.until;
+    TAKE(WAIT_OVER, .is_of_stream = true);
+    ANSWER(CAN_GRANT, 0, OK);
+    STEP("CAN_GRANT@0 closes", OK);
+    STEP("OPEN_SESSION@0 request=1 stream", OK);
+}
+
+static void a_wait_too_short_for_a_vote_ends_with_one_try(void **state)
+{
+    (void)state;
+    wait_out_50_ms();
+    grant(7);
+    EXPECT("CHECK_KEYS@0");
+
+    wait_out_50_ms();
+    LINE("SLEEP listens", HELD);
+    STEP("CAN_GRANT@0", OK);
+    STEP("CAN_GRANT@0 closes", OK);
+    STEP("WHO@0", OK, .is_in_use = true);
+    EXPECT("IDLE");
+    REASON(HELD_ALL_TIME, true);
+}
+
 static void a_wait_that_the_server_ends_early_is_repeated(void **state)
 {
     (void)state;
@@ -513,6 +540,7 @@ int main(void)
         cmocka_unit_test(a_member_that_is_not_ready_is_left_for_one_that_serves),
         cmocka_unit_test(held_counts_only_from_a_member_that_can_grant),
         cmocka_unit_test(the_end_of_a_wait_names_a_holder_only_if_one_is_known),
+        cmocka_unit_test(a_wait_too_short_for_a_vote_ends_with_one_try),
         cmocka_unit_test(a_wait_that_the_server_ends_early_is_repeated),
         cmocka_unit_test(a_wait_ends_at_its_limit_if_no_endpoint_serves),
         cmocka_unit_test(a_try_goes_on_at_a_sound_member_until_the_session_is_silent),

@@ -16,6 +16,7 @@ static const char *const outcomes[] = {
     [TN_REGISTRATION_GOT_CONFLICT] = "conflict",
     [TN_REGISTRATION_GOT_REFUSAL] = "refusal",
     [TN_REGISTRATION_GOT_FAILURE] = "failure",
+    [TN_REGISTRATION_GOT_CANCELLED] = "cancelled",
     [TN_REGISTRATION_GOT_SAME] = "same",
     [TN_REGISTRATION_GOT_OTHER_VALUE] = "other_value",
     [TN_REGISTRATION_GOT_MISSING] = "missing",

@@ -253,6 +253,32 @@ static void a_refusal_has_its_name_in_the_api(void **state)
     FAILS(LOCK(.key_bytes = 2), INVALID, "*zero byte");
 }
 
+static void a_wrong_password_has_one_name_for_both_kinds(void **state)
+{
+    (void)state;
+    REOPEN("endpoints=a:1", "user=ann:wrong");
+    SERVE("a POST /v1/acquire *", OWN_ERROR(401, "unauthorized"));
+    SERVE("a POST /v3/auth/authenticate *", BAD_PASSWORD);
+    FAILS(LOCK(), DENIED, "*authentication failed");
+    assert_string_equal(scope.code, "unauthorized");
+    SERVE("a GET /v1/status", OWN_ERROR(401, "unauthorized"));
+    SERVE("a POST /v3/auth/authenticate *", BAD_PASSWORD);
+    FAILS(LOCK(.options = LIST("durable")), DENIED, "*authentication failed");
+    assert_string_equal(scope.code, "unauthorized");
+}
+
+static void a_wait_whose_time_is_over_has_the_name_of_its_last_fault(void **state)
+{
+    (void)state;
+    SERVE_AFTER(20, "a POST /v1/acquire *", OWN_ERROR(503, "no_quorum"));
+    FAILS(LOCK(.timeout_ns = 10 * MS), TIMEOUT, "*it is no_quorum");
+    assert_string_equal(scope.code, "no_quorum");
+    SERVE_AFTER(20, "a POST /v1/acquire *", "502 page");
+    SERVE("a POST /v1/acquire *", "502 page");
+    FAILS(LOCK(.timeout_ns = 10 * MS), TIMEOUT, "*status 502*");
+    assert_string_equal(scope.code, "busy");
+}
+
 /* ---- The margin ------------------------------------------------------------------------------ */
 
 static void with_until_deadline_a_renewal_in_the_margin_keeps_the_lock(void **state)
@@ -357,6 +383,8 @@ int main(void)
         WITH_CLIENT(an_ended_lock_is_not_held_and_keeps_its_guard),
         WITH_CLIENT(a_wait_ends_by_the_cancellation_of_its_own_scope),
         WITH_CLIENT(a_refusal_has_its_name_in_the_api),
+        WITH_CLIENT(a_wrong_password_has_one_name_for_both_kinds),
+        WITH_CLIENT(a_wait_whose_time_is_over_has_the_name_of_its_last_fault),
         WITH_CLIENT(with_until_deadline_a_renewal_in_the_margin_keeps_the_lock),
         WITH_CLIENT(a_durable_lock_does_not_wait_for_an_outer_lock_that_is_held),
         WITH_CLIENT(a_plain_lock_does_not_wait_for_the_key_of_its_outer_lock),

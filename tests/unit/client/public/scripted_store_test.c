@@ -200,7 +200,7 @@ static void a_conflict_names_the_key_whose_condition_has_failed(void **state)
               "a") "]}},{'response_range':{'kvs':[" PAIR("c") "]}}]}");
     revision = -1;
     FAILS(tn_client_write(client, writes, 3, NULL, 0, &revision, WHY), CONFLICT,
-          "the key 'c' does not have*");
+          "the key 'c' exists already*");
     assert_int_equal(revision, -1);
     serve_write("200 {'responses':[{'response_range':{'kvs':[" PAIR("a") "]}}]}");
     FAILS(tn_client_write(client, writes, 2, NULL, 0, NULL, WHY), CONFLICT,
@@ -214,7 +214,7 @@ static void a_conflict_names_the_key_whose_condition_has_failed(void **state)
     OK(tn_client_put(client, "k", NULL, 0, TN_IF_ANY, 0, NULL, WHY));
     serve_write(WRITTEN);
     FAILS(tn_client_delete(client, "k", TN_IF_ANY, 0, WHY), NOT_FOUND, "there is no key 'k'");
-    serve_write("200 {}");
+    serve_write("200 {" AT(9) "}");
     FAILS(tn_client_delete(client, "k", 3, 0, WHY), CONFLICT, "*");
 }
 
@@ -241,7 +241,7 @@ static void a_revision_is_a_condition_by_itself(void **state)
     serve_write("200 {'responses':[{'response_range':{}},"
                 "{'response_range':{'kvs':[" PAIR("a") "]}}]}");
     FAILS(tn_client_write(client, writes, 2, NULL, 0, NULL, WHY), CONFLICT,
-          "the key 'a' does not*");
+          "the key 'a' has revision 3, not 2*");
 }
 
 static void a_write_with_a_flaw_is_not_sent(void **state)

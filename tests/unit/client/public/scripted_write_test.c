@@ -71,8 +71,8 @@ static void O9_a_session_that_another_call_uses_is_not_taken(void **state)
 static void O10_a_lost_answer_leads_to_the_same_copy_at_the_next_endpoint(void **state)
 {
     (void)state;
-    static const char *const lost[] = {TIMED_OUT,  "CLOSE",    "HANG",    "504 page",
-                                       "401 page", "408 page", "429 page"};
+    static const char *const lost[] = {TIMED_OUT,  "CLOSE",    "HANG",     "504 page",
+                                       "401 page", "408 page", "429 page", "200 {}"};
     for (size_t i = 0; i < sizeof(lost) / sizeof(lost[0]); i++) {
         REOPEN("endpoints=a:1,b:1");
         serve_first_copy(lost[i]);
