@@ -260,6 +260,23 @@ if(NOT PROJECT_IS_TOP_LEVEL)
     return()
 endif()
 
+# The folder python/ has the libtenure-client that Python loads in the tests. Python can't load a
+# library that has a sanitizer, so such a build compiles the client once more, without its options.
+file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/python)
+if(TN_SANITIZE)
+    tn_sources(client_sources ${TN_CLIENT_FOLDERS})
+    add_library(python_client SHARED EXCLUDE_FROM_ALL ${client_sources})
+    target_link_libraries(python_client PRIVATE ${tn_client_world})
+    set_target_properties(python_client PROPERTIES COMPILE_OPTIONS ""
+        LINK_OPTIONS "LINKER:-Bsymbolic-functions,-z,nodelete" EXPORT_COMPILE_COMMANDS OFF
+        OUTPUT_NAME tenure-client SOVERSION 0 LIBRARY_OUTPUT_DIRECTORY python)
+else()
+    file(CREATE_LINK ../lib/libtenure-client.so.0 ${PROJECT_BINARY_DIR}/python/libtenure-client.so.0
+        SYMBOLIC)
+    add_custom_target(python_client)
+    add_dependencies(python_client tenure_client_shared)
+endif()
+
 # What only the programs and the tests use.
 tn_objects(tn_check_objects sim/check)
 # The mutants that tenure-sim lists are the patches that there are.

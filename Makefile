@@ -146,6 +146,11 @@ else ifeq ($(ONLY),costs)
 	@tools/unpack.sh etcd-trixie
 	@$(if $(BUILD),true,$(FOR_RELEASE))
 	@TN_BUILD_DIR='$(abspath $(or $(BUILD),build))' python3 bench/costs.py $(OTHER:%=--other '%')
+else ifeq ($(ONLY),python)
+	@tools/setup.sh bench-python
+	@tools/unpack.sh etcd-trixie
+	@$(if $(BUILD),true,$(FOR_RELEASE))
+	@TN_BUILD_DIR='$(abspath $(or $(BUILD),build))' bench/python_client.py
 else ifeq ($(ONLY),instructions)
 	@tools/setup.sh instructions
 	@$(if $(BUILD),true,$(FOR_RELEASE))
@@ -164,6 +169,7 @@ else
 	@python3 bench/instructions.py
 	@python3 bench/peers.py
 	@python3 bench/client.py
+	@bench/python_client.py
 	@python3 bench/costs.py $(if $(OTHER),--other '$(OTHER)')
 	@python3 bench/blocking.py $(if $(OTHER),--other '$(OTHER)')
 	@python3 bench/restart.py $(if $(OTHER),--other '$(OTHER)')
@@ -280,7 +286,7 @@ hosts: test-setup build ## as root: the recipes under systemd, Podman, Docker an
 
 upgrade: setup ## upgrade three hosts under load, from the last release or from OLD=commit or build
 	@$(FOR_TESTS)
-	@cmake --build build -j $(JOBS) --target program_tenured program_tenure
+	@cmake --build build -j $(JOBS) --target program_tenured program_tenure python_client
 	@tools/setup.sh test ci
 	@tests/releases/upgrade.py $(OLD)
 
@@ -362,12 +368,12 @@ static-arm64: setup ## the same for arm64 in build/static-arm64/static, and the 
 	@tools/unpack.sh arm64
 	@test -f build/static-arm64/build.ninja || cmake --preset arm64 $(CONFIGURE)
 	@cmake --build build/static-arm64 -j $(JOBS) --target standalone_tenured standalone_tenure \
-		tenure_sim_shared
+		tenure_client_shared tenure_sim_shared
 
-wheel: setup ## build/wheel/*.whl: the Python package with the library and its simulator
+wheel: setup ## build/wheel/*.whl: the Python package with its libraries
 	@tools/setup.sh wheel
 	@$(FOR_PACKAGES)
-	@cmake --build build -j $(JOBS) --target tenure_shared tenure_sim_shared
+	@cmake --build build -j $(JOBS) --target tenure_client_shared tenure_shared tenure_sim_shared
 	@rm -rf build/wheel
 	@tools/wheel.sh build build/wheel
 

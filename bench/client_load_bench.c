@@ -1,9 +1,10 @@
-/* client_load_bench puts|watches: two loads of a service on tenure/client.h, for client.py. The
+/* client_load_bench LOAD: a service on tenure/client.h, for client.py and python_client.py. The
  * environment has the client's options.
  *
  *   puts      In each batch, each thread writes one key. Prints the number of connections.
  *   watches   Opens watches of keys that do not change, prints their number when each has listed
- *             its key, and keeps them until the end of the standard input. */
+ *             its key, and keeps them until the end of the standard input.
+ *   registrations   Registers keys, prints their number, and keeps them likewise. */
 #define _GNU_SOURCE
 #include <err.h>
 #include <pthread.h>
@@ -16,7 +17,7 @@
 
 #include <tenure/client.h>
 
-enum { THREADS = 50, BATCHES = 20, WATCHES = 100 };
+enum { THREADS = 50, BATCHES = 20, WATCHES = 100, REGISTRATIONS = 1000 };
 #define LIMIT (60 * TN_SECOND)
 
 static struct tn_client *client;
@@ -89,19 +90,44 @@ static void run_watches(void)
     }
 }
 
+static void run_registrations(void)
+{
+    static const char value[100];
+    char why[512];
+    struct tn_registration *registrations[REGISTRATIONS];
+    for (int i = 0; i < REGISTRATIONS; i++) {
+        char key[32];
+        snprintf(key, sizeof(key), "/instance%d", i);
+        if (tn_client_register(client, key, value, sizeof(value), NULL, LIMIT, &registrations[i],
+                               why, sizeof(why)) != TN_OK) {
+            errx(1, "%s", why);
+        }
+    }
+    dprintf(STDOUT_FILENO, "%d\n", REGISTRATIONS);
+    while (getchar() != EOF) {
+    }
+    for (int i = 0; i < REGISTRATIONS; i++) {
+        if (!tn_registration_active(registrations[i])) {
+            errx(1, "a registration has expired");
+        }
+        if (tn_registration_close(registrations[i], why, sizeof(why)) != TN_OK) {
+            errx(1, "%s", why);
+        }
+    }
+}
+
 int main(int argc, char **argv)
 {
-    char why[512] = "usage: client_load_bench puts|watches";
-    bool is_puts = argc == 2 && strcmp(argv[1], "puts") == 0;
-    if (!(is_puts || (argc == 2 && strcmp(argv[1], "watches") == 0)) ||
-        tn_client_open(NULL, NULL, NULL, &client, why, sizeof(why)) != TN_OK) {
+    char why[512] = "usage: client_load_bench puts|watches|registrations";
+    const char *name = argc == 2 ? argv[1] : "";
+    void (*run)(void) = strcmp(name, "puts") == 0            ? run_puts
+                        : strcmp(name, "watches") == 0       ? run_watches
+                        : strcmp(name, "registrations") == 0 ? run_registrations
+                                                             : NULL;
+    if (run == NULL || tn_client_open(NULL, NULL, NULL, &client, why, sizeof(why)) != TN_OK) {
         errx(2, "%s", why);
     }
-    if (is_puts) {
-        run_puts();
-    } else {
-        run_watches();
-    }
+    run();
     tn_client_close(client);
     return 0;
 }

@@ -3,7 +3,8 @@
 
     PYTHONPATH=python examples/leader.py [HOST:PORT,...]
 
-Start it on several machines. When the leader ends or crashes, another one goes on.
+It needs libtenure-client.so: make install. With tenure's wheel it needs neither that nor
+PYTHONPATH. Start it on several machines. When the leader ends or crashes, another one goes on.
 Without an argument it uses TENURE_ENDPOINTS and the other variables of the command `tenure`.
 """
 import sys

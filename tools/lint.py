@@ -30,9 +30,7 @@ HERE = pathlib.Path(__file__).resolve().parent.parent
 RELEASE = "afc5a8d9"
 # The modules that have the code of that release's python/tenure.py. Git can't follow a split.
 SPLIT_FILES = {f"python/tenure/_{name}.py" for name in (
-    "answers", "claims", "client", "connections", "dialer", "durable", "environment", "errors",
-    "holding", "login", "other_kind", "plain", "queue", "server_claims", "servers", "sockets",
-    "threads")}
+    "claims", "client", "environment", "errors", "holding", "threads")}
 C_FLAGS = ["-xc", "-std=c17", "-Iinclude", "-Isrc", "-Itests", "-Iexamples",
            '-DTN_SOURCE_DIR="."', '-DTN_BINARY_DIR="build"']
 # A source file defines _GNU_SOURCE before its includes. A header that is checked alone lacks that.

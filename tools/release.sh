@@ -62,11 +62,13 @@ cp -r packaging/helm/tenure "$scratch/"
 sed -i -E "s/^(version|appVersion): .*/\1: $version/" "$scratch/tenure/Chart.yaml"
 pack tenure "tenure-$version.tgz"
 
-# What `make install` puts below /usr/local, without the programs and the library.
+# What `make install` puts below /usr/local, without the programs and the libraries. The Python
+# package needs those libraries, so it is left out, too.
 DESTDIR=$scratch/installed cmake --install "$build" --prefix /usr/local >/dev/null
 mkdir -p "$common"/{bin,lib}
 mv "$scratch/installed/usr/local/lib/systemd" "$common/lib/"
 mv "$scratch/installed/usr/local/share" "$common/"
+rm -r "$common/share/tenure/python"
 find "$common/share" -name 'tenure-sim.*' -delete
 mkdir "$manual/licences"
 for package in "${LINKED[@]}"; do

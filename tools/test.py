@@ -13,7 +13,8 @@ Marks, each on a comment line of its own among the first 80 lines of a script or
     timeout: N      seconds allowed (300 without a mark; more with a sanitizer)
     build: plain    skipped when the build directory is a sanitized one
     needs: TARGET...    what --compile must build for it. A C test needs itself without this mark,
-                    and a script needs tenured and tenure. Skipped if CMake has left a target out
+                    and a script needs tenured, tenure and the library of Python's client. Skipped
+                    if CMake has left a target out
     packages: NAME...   what --install must get for it, if test_packages.py has less for its kind
 
 A program gets TN_SOURCE_DIR, TN_BUILD_DIR (both absolute), a TMPDIR of its own that is removed
@@ -65,7 +66,7 @@ LEFT_BEHIND_GRACE_SECONDS = 2.0
 # Of the make that called us: a test that builds something is no part of that build.
 MAKE_VARIABLES = ("MAKEFLAGS", "MFLAGS", "MAKELEVEL", "DESTDIR", "REPEAT", "DISTURB", "VERBOSE")
 
-SCRIPT_TARGETS = ("bin/tenured", "bin/tenure")
+SCRIPT_TARGETS = ("bin/tenured", "bin/tenure", "python_client")
 
 MARK = re.compile(r"^\s*(?:#|/\*|//|\*)\s*"
                   r"(serial|quiet|timeout:\s*\d+|build:\s*plain|(?:needs|packages):[\w/ .-]+?)"

@@ -45,8 +45,10 @@ bundle() { # bundle FILE: this library, and those that it needs and the system d
     [ ! -e "$copy" ] || return 0
     install -D -s --strip-program "$(tool STRIP)" "$1" "$copy"
     patchelf --set-soname "${copy##*/}" "$copy"
+    # With RPATH, unlike RUNPATH, the loader also searches the interpreter's run path. A Python with
+    # its own OpenSSL, such as conda's, could not import ssl after the system's copy was loaded.
     # shellcheck disable=SC2016
-    patchelf --set-rpath '$ORIGIN' "$copy"
+    patchelf --force-rpath --set-rpath '$ORIGIN' "$copy"
     names=$(patchelf --print-needed "$copy")
     for name in $names; do
         case ${name%%.so*} in
@@ -61,7 +63,8 @@ bundle() { # bundle FILE: this library, and those that it needs and the system d
     done
 }
 
-# The modules and the metadata are those of `pip install git+URL`. pip writes into the sources.
+# The modules and the metadata are those of `pip install git+URL`. Without setup.py, pip compiles
+# nothing. pip writes into the sources.
 mkdir "$scratch/sources"
 cp -r --no-preserve=mode pyproject.toml README.md LICENSE python "$scratch/sources/"
 $PYTHON -m pip --isolated wheel -q --no-index --no-build-isolation --no-cache-dir \
@@ -70,6 +73,7 @@ $PYTHON -m wheel unpack -d "$scratch/unpacked" "$scratch"/*.whl >/dev/null
 wheel=$(echo "$scratch"/unpacked/*)
 metadata=$(echo "$wheel"/*.dist-info)
 
+bundle "$build/lib/libtenure-client.so.0"
 bundle "$build/lib/libtenure-sim.so.0"
 add_licence libxxhash-dev # its header is compiled into libtenure.so
 

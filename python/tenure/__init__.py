@@ -1,7 +1,7 @@
 """Distributed locks, leader election and a key-value store for Python programs.
 
-This package needs only the standard library: install it, or copy its folder. The class Client asks
-the servers of a tenure cluster for locks and keys:
+This package is a binding of the C library libtenure-client. The class Client asks the servers of a
+tenure cluster for locks and keys:
 
     import tenure
 
@@ -16,7 +16,7 @@ the servers of a tenure cluster for locks and keys:
     for event in client.watch("reports/", prefix=True):
         print(event.kind, event.key, event.text)
 
-A lock is a lease: it ends by itself, unless a thread of this package renews it in time. The end is
+A lock is a lease: it ends by itself, unless a thread of the library renews it in time. The end is
 computed from the clock of this machine, and counted from before the request was sent. So held()
 returns False before another client can get the lock, also after a lost connection, a crash of the
 server or a suspended machine.
@@ -24,17 +24,15 @@ server or a suspended machine.
 tenure.aio has the client for asyncio. tenure.node runs a member inside the program, and tenure.sim
 tests its state machine. docs/guides/python.md has more, docs/reference/python_api.md has the calls.
 """
-from . import aio  # noqa: F401
+from . import _exit, aio  # noqa: F401
 from ._client import Client
-from ._durable import DurableLock
 from ._errors import Compacted, Conflict, Error, LockLost, LockTaken, OutcomeUnknown
 from ._holding import Holding
-from ._plain import Lock
-from ._queue import Holder
+from ._locks import DurableLock, Lock
 from ._registration import Registration
 from ._threads import now  # noqa: F401
-from ._values import (DELETE, LIST_BEGIN, LIST_END, MISSING, PUT, Delete, Event, Guard, Kind,
-                      Listing, Pair, Put)
+from ._values import (DELETE, LIST_BEGIN, LIST_END, MISSING, PUT, Delete, Event, Guard, Holder,
+                      Kind, Listing, Pair, Put)
 from ._version import __version__  # noqa: F401
 from ._watch import Watch
 

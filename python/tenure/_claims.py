@@ -2,24 +2,17 @@
 their claims."""
 from __future__ import annotations
 
-import contextlib
 import contextvars
 import gc
-import json
 import math
-import signal
-import sys
 import threading
+import types
 import weakref
-from typing import TYPE_CHECKING, NamedTuple
+from typing import Any, NamedTuple
 
-from ._environment import _variable
-from ._errors import LockLost, _check_seconds, _log
-from ._threads import (_GIVE_UP_SECONDS, _Latch, _OfProcess, _Thread, _caller, _ended, _last_finish,
-                       now, _running)
-
-if TYPE_CHECKING:
-    from ._holding import Holding
+from ._errors import LockLost, _check_seconds
+from ._threads import _Latch, _OfProcess, _Thread, _caller, _ended, now
+from ._waiting import _Waiter
 
 
 class _Record:
@@ -30,13 +23,23 @@ class _Record:
         self.token = 0  # from the grant on
         self.handles: weakref.WeakSet[_Record] = weakref.WeakSet()  # of the blocks that it resumes
         self.thread = weakref.ref(threading.current_thread())  # of the caller
-        self.passes_to_threads = False  # new threads begin with a copy of their creator's context
+        self._passes_to_threads: bool | None = None
         self._name = claim.name
         self._claim = weakref.ref(claim)
         self._caller = weakref.ref(claim.caller)
 
     def is_of_caller(self) -> bool:
         return self._caller() is _caller()
+
+    def passes_to_threads(self) -> bool:
+        """Does a new thread begin with a copy of its creator's context? The caller has a mark."""
+        if self._passes_to_threads is None:
+            seen: list[object] = []
+            thread = _Thread(lambda: seen.append(_marks.get(None)))
+            thread.start()
+            thread.join()
+            self._passes_to_threads = seen != [None]
+        return self._passes_to_threads
 
     def claim(self) -> _Claim:
         claim = self._claim()
@@ -55,6 +58,9 @@ class _Mark(NamedTuple):
 
 class _Identity:
     """What a lock object has in common with its handles."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name
 
 
 # Tasks and to_thread() calls get a copy of their creator's context. So a value is never changed.
@@ -80,8 +86,8 @@ def _find_mark(identity: _Identity) -> _Mark | None:
     free-threaded Python 3.14. Marks in that copy count neither for the thread nor for its tasks,
     because a pool's thread outlives the lock. to_thread() enters a further context."""
     mark = _marks.get().get(identity)
-    if (mark is None or not mark.record.passes_to_threads or
-            mark.record.thread() is threading.current_thread()):
+    if (mark is None or mark.record.thread() is threading.current_thread() or
+            not mark.record.passes_to_threads()):
         return mark
     contexts = _entered_contexts()
     if not contexts or contexts[-1].get(_marks, {}).get(identity) is not mark:
@@ -89,80 +95,55 @@ def _find_mark(identity: _Identity) -> _Mark | None:
     return mark if len(contexts) > 1 and isinstance(_caller(), threading.Thread) else None
 
 
-class _OuterLock(NamedTuple):
-    table: str | None  # "": it is durable
-    token: int
-    place_lease: int
-    record: _Record | None = None  # None: it is a lock of `tenure lock`
-
-
-def _outer_locks(name: str) -> list[_OuterLock]:
-    """The locks of this name that the caller holds, also by `tenure lock` around the program."""
+def _held_claims(name: str) -> list[_Claim]:
+    """The locks of this name that the caller holds."""
     claims = []
     for identity in list(_marks.get()):
-        mark = _find_mark(identity)
+        mark = _find_mark(identity) if identity.name == name else None
         while mark is not None and (claim := mark.record.claim()).held():
-            claims += [claim] if claim.first is None else [claim, claim.first]
+            claims.append(claim)
             mark = claim.inherited  # a task may take its creator's shared lock once more
-    locks = [_OuterLock(one.table, one.token, one.place_lease, one.record)
-             for one in claims if one.name == name]
-    with contextlib.suppress(ValueError, TypeError, KeyError):  # `tenure lock` has not written it
-        if _variable("LOCK_NAME") == name:
-            locks.append(_OuterLock(_variable("LOCK_TABLE") or "",
-                                    int(_variable("LOCK_TOKEN") or 0),
-                                    int(_variable("LOCK_LEASE") or 0)))
-        locks += [_OuterLock(one["table"], int(one.get("token") or 0), int(one.get("lease") or 0))
-                  for one in json.loads(_variable("LOCK_OUTER") or "[]") if one["name"] == name]
-    return locks
+    return claims
+
+
+_running: set[_Claim] = set()  # the claims that wait or hold, here or in an ancestor
 
 
 class _Claim(_OfProcess):
     """One wait for a lock, and the tenure that follows it.
 
-    The claim's thread does all I/O: _obtain(), _keep(), _give_back(). Callers only set and wait for
-    latches, so a signal or a cancelled task cannot leave a step half done.
-
         waiting --granted--> held --released, or its time is over--> giving back --> finished
            '--failed, or released-------------------------------------^
 
-    1. held() is false before _give_back() begins, and never becomes true again.
+    1. held() is false before the lock is given back, and never becomes true again.
     2. held() is false in each process but the one that has made the claim, and only that process
        sends requests for it.
+    3. give_back() never waits, and may be repeated. Any thread or a signal handler may call it.
     """
-
-    TIME_OVER = "its time is over"
-    table: str | None = None  # of the lock. None: the default table. "": the lock is durable
-    place_lease = 0  # of a plain lock's key in the queue of the durable lock. 0: it has none
-    first: _Claim | None = None  # a leader's claim to the name in the first table
-    release_seconds = 10.0  # how long release() waits for _give_back()
 
     def __init__(self, name: str, wait: float | None) -> None:
         _check_seconds("wait", wait)
         super().__init__()
         self.name = name
-        self.token = 0
         self.caller = _caller()
         self.record = _Record(self)
         self.inherited: _Mark | None = None  # of the caller's context, before this claim
         self.is_accepted = False  # acquire() has returned, or the block has begun
-        self.in_block = False
+        self.block: types.FrameType | None = None  # it has entered the block, and not left it
         self.may_have_workers = True  # until a later claim takes its place
-        self.failure: Exception | None = None  # why the lock was not granted
-        self.decided = _Latch()   # acquire() may return
+        self.is_loss_known = False  # the program has seen that the lock ends
         self.released = _Latch()  # by the program
-        self.finished = _Latch()  # the thread has ended
         self._tries_once = wait == 0
         self._wait_until = math.inf if wait is None else now() + wait
         self._is_granted = False
-        self._longest_step = 0.0  # the most seconds that held() was asked for
-        self._trouble = self.TIME_OVER
 
     def __reduce__(self) -> tuple:
         raise TypeError(f'the lock "{self.name}" was acquired in this process, and can\'t be '
                         "copied: for guarded writes, pass the other one client.guard(lock)")
 
-    def start(self, lock: Holding) -> None:
-        _Thread(self._run).start()
+    @property
+    def in_block(self) -> bool:
+        return self.block is not None
 
     def is_over(self) -> bool:
         return self.is_accepted and not self.held()
@@ -175,16 +156,16 @@ class _Claim(_OfProcess):
             (self.inherited is mark or not self.caller.is_alive())
 
     def held(self, seconds: float = 0.0) -> bool:
-        self._longest_step = max(self._longest_step, seconds)
         return self.remaining() > max(seconds, 0.0)
 
     def remaining(self) -> float:
-        if not self.is_here() or not self._is_granted:
+        if not self._is_granted or not self.is_here():
             return 0.0
         left = self._deadline() - now()
-        return 0.0 if self.released.is_set else max(0.0, left)
+        return max(0.0, left) if self._is_granted and not self.released.is_set else 0.0
 
     def loss(self) -> LockLost:
+        self.is_loss_known = True
         reason = ("it belongs to the parent process" if not self.is_here() else
                   "it was released" if self.released.is_set else self._reason_of_loss())
         return LockLost("lost", f'the lock "{self.name}" is not held any more: {reason}')
@@ -192,58 +173,25 @@ class _Claim(_OfProcess):
     def cancellation(self) -> BaseException:
         return _ended("cancelled", f'the wait for the lock "{self.name}" was given up')
 
-    def release(self) -> float:
-        """End the wait or the tenure. Returns how many seconds to wait for `finished`."""
-        if not self.is_here() or sys.is_finalizing():  # the thread runs no more
-            self.released.is_set = True
-            return 0.0
-        seconds = 0.0 if self.released.is_set else _GIVE_UP_SECONDS
-        seconds = self.release_seconds if self.held() else seconds
-        self.released.set()
-        self.decided.set()
-        return seconds
+    async def obtain(self, waiter: _Waiter, lock: Any) -> None:
+        """Return when the lock is granted, or raise. End soon when `released` is set. `lock` is the
+        object that the program gets. After an exception the caller calls give_back()."""
+        raise NotImplementedError
 
-    def _run(self) -> None:
-        signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGPIPE])  # if the program has enabled it
-        _running.add(self)
-        self.record.passes_to_threads = _marks.get(None) is not None  # this thread shows it
-        try:
-            try:
-                self._obtain()
-                self.record.token = self.token
-                self._is_granted = True
-                self.decided.set()
-                self._keep()
-            finally:
-                self._is_granted = False
-                if self.is_here():
-                    self._give_back()
-        except Exception as error:
-            if self.decided.is_set and not self.released.is_set and self.is_here():
-                _log.exception('the lock "%s" has ended by an error', self.name)
-            self.failure = error
-        finally:
-            _running.discard(self)
-            if self.released.is_set:
-                _last_finish[0] = now()
-            self.finished.set()
-            self.decided.set()
+    def give_back(self, waiter: _Waiter) -> None:
+        """Begin to end the wait or the tenure."""
+        self.released.set()
+
+    async def finish(self, waiter: _Waiter) -> None:
+        """Wait for what give_back() has begun, but not for ever."""
+
+    def is_busy(self) -> bool:
+        """After give_back(), for the exit: is there more to wait for?"""
+        return False
 
     def _reason_of_loss(self) -> str:
-        return self._trouble
-
-    def _obtain(self) -> None:
-        """Return when the lock is granted, or raise. End soon when `released` is set."""
         raise NotImplementedError
 
     def _deadline(self) -> float:
         """On _CLOCK: no other client gets the lock before."""
-        raise NotImplementedError
-
-    def _keep(self) -> None:
-        """Return when the lock is released or lost."""
-        raise NotImplementedError
-
-    def _give_back(self) -> None:
-        """Undo all that _obtain() has done, also if it has failed."""
         raise NotImplementedError

@@ -1,32 +1,28 @@
 """The client of a cluster's servers."""
 from __future__ import annotations
 
+import builtins
 import functools
-import http.client
-import json
 import math
-from typing import Any, Callable
+from typing import Any, Callable, Iterable
 
-from ._answers import _Settings, _answer, _check_answer, _stated_settings, _with_query
-from ._calls import _Call
-from ._connections import _cancellable, _Connection, _expect_not_cancelled
-from ._durable import _DurableClaim, DurableLock
+from ._access import _Access
 from ._environment import _options_of_environment
-from ._errors import Error, _LoginNeeded, _Transient, _check_seconds
+from ._errors import _check_seconds
 from ._holding import Holding
-from ._keys import _KeyCalls
-from ._leader import _LEADER_TABLE, _LeaderClaim, _NestingClaim, _is_one_leader
-from ._login import _Login
-from ._other_kind import _CHECK_LABEL
-from ._plain import Lock
-from ._queue import _LIMIT_MAX, _WRITER, Holder, _durable_holders, _keys_below
-from ._registration import Registration, _Keeper, _register
-from ._servers import _Endpoints, _Server, _servers_of
-from ._sockets import _Tls
-from ._threads import _WAIT_MAX, _Latch, now
+from ._keys import _delete, _get, _list, _write
+from ._leader import _LEADER_TABLE, _LeaderClaim
+from ._locks import DurableLock, Lock, _check_name, _ClientClaim, _guard_of, _who
+from ._native import _c_options, _duration
+from ._registration import Registration, _register
+from ._values import Delete, Guard, Holder, Listing, Pair, Put
+from ._waiting import _BLOCKING, _run
+from ._watch import Watch, _Stream
+
+_LIMIT_MAX = 2 ** 32 - 1  # of the holders of a durable lock
 
 
-class Client(_KeyCalls):
+class Client:
     """Locks and keys through the servers at `endpoints`: "HOST:PORT", several with commas.
 
     `ca`, a file with CA certificates (PEM), turns TLS on: then only servers with a certificate of
@@ -34,8 +30,8 @@ class Client(_KeyCalls):
     An endpoint that begins with http:// never has it.
 
     `certificate` and `key` are the files of this client. New connections use renewed files.
-    `timeout` is the longest time in seconds for each step of a call, such as making the connection.
-    The wait for a lock and the check for the other kind of lock have limits of their own.
+    `timeout` is the time in seconds for one try of all endpoints, which share it. The wait for a
+    lock has a limit of its own.
 
     With `user` and `password` the client logs in, and again when its login has ended. A client may
     be used by all threads, and by children of fork(). It keeps its connections for the next
@@ -50,20 +46,16 @@ class Client(_KeyCalls):
 
     def __init__(self, endpoints="127.0.0.1:2379", *, ca=None, certificate=None, key=None,
                  timeout=5.0, user=None, password=None):
-        if (user is None) != (password is None):
-            raise ValueError("a login needs both `user` and `password`")
-        if isinstance(endpoints, bytes) or not hasattr(endpoints, "split"):
-            raise TypeError(f"endpoints={endpoints!r}: write one str with commas, such as "
-                            '"db1:2379,db2:2379"')
-        _check_seconds("timeout", timeout)
-        self._login = None if user is None else _Login(user, password)
-        tls = None if ca is None and certificate is None else _Tls(ca, certificate, key)
-        self._has_certificate = certificate is not None
-        self.timeout = timeout
-        self.servers = _servers_of(endpoints, tls, self._login)
-        self._endpoints = _Endpoints(self.servers)
-        self._has_warned_of_ttl = False
-        self._is_closed = False
+        self._access = _Access(endpoints, ca=ca, certificate=certificate, key=key, timeout=timeout,
+                               user=user, password=password)
+
+    @property
+    def timeout(self) -> float | None:
+        return self._access.timeout
+
+    @timeout.setter
+    def timeout(self, seconds: float | None) -> None:
+        self._access.timeout = seconds
 
     @classmethod
     def from_environment(cls, **options: Any) -> Client:
@@ -75,24 +67,14 @@ class Client(_KeyCalls):
     def close(self) -> None:
         """Close the idle connections, and refuse further calls. The client's locks, registrations
         and watches go on, and so do calls that have begun."""
-        self._is_closed = True
-        for server in self.servers:
-            server.pool.close()
+        self._access.close()
 
     def __enter__(self) -> Client:
-        self._expect_open()
+        self._access.expect_open()
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
-
-    def _expect_open(self) -> None:
-        if self._is_closed:
-            raise Error("closed", "the client is closed: make a new one, or close it later")
-
-    def _begin_call(self, timeout: float | None) -> _Call:
-        self._expect_open()
-        return _Call(self, timeout)
 
     def lock(self, name, *, wait=None, table=None, ttl=None, label=None, on_lost=None):
         """A plain lock, for `with` or `async with`, or for acquire() and release().
@@ -100,16 +82,16 @@ class Client(_KeyCalls):
         wait      how many seconds to wait for it; 0 tries once. [no limit]
         table     the lease table: it decides how soon others can get the lock of a program that
                   has crashed. [the servers' first table]
-        ttl       others get the lock so many seconds after its last renewal, also if that is more
-                  than the lease time. held() never promises more than a lease time, so a longer ttl
-                  outlasts no longer fault, and gets a warning: use durable_lock() for that. [the
-                  lease time of the table]
+        ttl       others get the lock at most so many seconds after its last renewal. The lock of a
+                  program that has crashed ends within a lease time, and held() never promises more.
+                  So a longer ttl outlasts no longer fault, and gets a warning: use durable_lock()
+                  for that. [the lease time of the table]
         label     a text that `tenure who` shows
         on_lost   a function that gets the lock when it can't be kept, while a quarter of the time
                   that remaining() had at first is left. It runs in a thread of its own. The program
                   must then stop its work.
         """
-        return self._plain_lock(_NestingClaim, name, wait, table, ttl, label, on_lost)
+        return self._plain_lock(_ClientClaim, name, wait, table, ttl, label, on_lost)
 
     def lead(self, name, *, wait=None, ttl=None, label=None, on_lost=None):
         """The leadership `name`: a lock of the table "leader", whose lease time is short. If the
@@ -121,11 +103,12 @@ class Client(_KeyCalls):
     def _plain_lock(self, claim: type, name: str, wait: float | None, table: str | None,
                     ttl: float | None, label: str | None,
                     on_lost: Callable[[Holding], Any] | None) -> Lock:
-        self._expect_open()
+        self._access.expect_open()
+        _check_name(name)
         _check_seconds("ttl", ttl)
-        body = {"name": name, "table": table, "label": label,
-                "ttl_ms": None if ttl is None else int(ttl * 1000)}
-        return Lock(name, functools.partial(claim, self, body, wait, on_lost))
+        options = {"table": table, "label": label, "ttl": _duration(ttl or None)}
+        _c_options(options)  # a mistake shows here, and not at the wait
+        return Lock(name, functools.partial(claim, self._access, name, options, wait, on_lost))
 
     def durable_lock(self, name: str, *, wait: float | None = None, shared: bool = False,
                      limit: int | None = None, ttl: float = 10, label: str | None = None,
@@ -142,9 +125,8 @@ class Client(_KeyCalls):
         are those of lock(). It excludes lock() of the same name, too, but use one kind for a name:
         their tokens can't be compared.
         """
-        self._expect_open()
-        if not isinstance(name, str) or not name:
-            raise ValueError(f"name={name!r}: a lock needs a name, as a str")
+        self._access.expect_open()
+        _check_name(name)
         if limit is not None and shared:
             raise ValueError("a lock is shared or has a limit: leave one of them out")
         if limit is not None and (type(limit) is not int or not 1 <= limit <= _LIMIT_MAX):
@@ -152,9 +134,11 @@ class Client(_KeyCalls):
         _check_seconds("ttl", ttl)
         if not 0 < ttl < math.inf:
             raise ValueError(f"ttl={ttl!r}: write a number of seconds above 0")
-        kind = "shared" if shared else _WRITER if limit is None else f"limit{limit}"
-        return DurableLock(name, functools.partial(_DurableClaim, self, name, wait, on_lost, kind,
-                                                   math.ceil(ttl), label or ""))
+        options = {"durable": "true", "shared": "true" if shared else None, "label": label or "",
+                   "limit": None if limit is None else str(limit), "ttl": f"{math.ceil(ttl)}s"}
+        _c_options(options)  # a mistake shows here, and not at the wait
+        return DurableLock(name, functools.partial(_ClientClaim, self._access, name, options, wait,
+                                                   on_lost))
 
     def register(self, key: str | bytes, value: str | bytes, *, ttl: float = 10,
                  timeout: float | None = None) -> Registration:
@@ -164,112 +148,61 @@ class Client(_KeyCalls):
         No fault ends a registration: it warns, and writes a lost key again. It leaves the key of a
         later registration alone. After a crash the key expires within `ttl` seconds.
         """
-        return _register(_Keeper(self, key, value, ttl, timeout))
+        return Registration(_run(_register(self._access, _BLOCKING, key, value, ttl, timeout)))
 
-    def who(self, name: str, *, table: str | None = None) -> list[Holder]:
+    def who(self, name: str, *, table: str | None = None) -> builtins.list[Holder]:
         """The holders of a name, in all tables and of its durable lock, or only in `table`. The
         list is empty if the name is free. It may be out of date at once, so it gives no right to
         act."""
-        self._expect_open()
-        return self._who(name, table, _Latch())
+        return _run(_who(self._access, _BLOCKING, name, table))
 
-    def _who(self, name: str, table: str | None, stop: _Latch) -> list[Holder]:
-        if not isinstance(name, str) or not name:
-            raise ValueError(f"name={name!r}: a lock needs a name, as a str")
-        try:
-            return self._endpoints.ask(functools.partial(self._read_holders, name, table, stop))
-        except _Transient as error:
-            raise Error(error.code, str(error)) from None
+    def get(self, key: str | bytes, *, timeout: float | None = None) -> Pair | None:
+        """Read a key, linearizably. None: it does not exist."""
+        return _run(_get(self._access, _BLOCKING, key, timeout))
 
-    def _read_holders(self, name: str, table: str | None, stop: _Latch,
-                      server: _Server) -> list[Holder]:
-        def read(connection: _Connection) -> list[Holder]:
-            def get(path: str, read: Callable = _answer, **fields: str) -> Any:
-                return self._post(connection, _with_query(path, **fields), None, read=read)[0]
+    def list(self, prefix: str | bytes, *, limit: int | None = None,
+             timeout: float | None = None) -> Listing:
+        """Read the keys that begin with `prefix`, or the first `limit` of them, at one revision."""
+        return _run(_list(self._access, _BLOCKING, prefix, limit, timeout))
 
-            if server.is_unfit(timeout, connection):  # it would call each name free
-                raise _Transient("no_quorum", f"{server.endpoint} has no quorum, or no vote")
-            settings = _Settings(tables=(table,)) if table else get("/v1/status", _stated_settings)
-            holders, lacks_member, clients = [], False, {}
-            for one in settings.tables:
-                who = get("/v1/who", name=name, table=one, ask="1")
-                label = who.get("holder", {}).get("label", "")
-                lacks_member |= bool(who.get("missing"))
-                if who["state"] != "free" and label != _CHECK_LABEL:
-                    holders.append(Holder(label, who.get("token", 0), one))
-                    clients[one] = who.get("holder", {})
-            if _is_one_leader(clients, settings):
-                del holders[0]
-            # A read of keys would open the store of a cluster that does not use it.
-            if not table and get("/v1/durable", _check_answer, name=name).get("in_use", True):
-                prefix = name.encode() + b"/"
-                keys, _ = self._post(connection, "/v3/kv/range", {
-                    **_keys_below(prefix), "sort_target": "CREATE", "sort_order": "ASCEND"})
-                holders += _durable_holders(prefix, keys.get("kvs", []))
-            if not holders and lacks_member and not is_free_at_majority(get):
-                raise _Transient("no_quorum", f'{server.endpoint} knows no holder of "{name}", but '
-                                              "a member that does not answer may have one")
-            return holders
+    def put(self, key: str | bytes, value: str | bytes, *, if_revision: int | None = None,
+            guard: Guard | DurableLock | None = None, ends_with_guard: bool = False,
+            ttl: float | None = None, timeout: float | None = None) -> int:
+        """Set a key, and return its new revision.
 
-        def is_free_at_majority(get: Callable) -> bool:
-            """A member that has just started, or is cut off from the owner, has not learned of it.
-            The acceptors answer only about the first table. A refused query shows nothing."""
-            status = get("/v1/status", _check_answer)
-            plain = get("/v1/plain", _check_answer, name=name)
-            is_first = not table or table in [one["name"] for one in status.get("tables", [])[:1]]
-            return bool(plain) and not (status.get("restart_wait_ms") or plain.get("restarting") or
-                                        is_first and plain.get("in_use"))
+        if_revision      raise Conflict unless the key has this revision, or is MISSING
+        guard            raise LockLost unless this grant of a lock still holds. It is a Guard, or
+                         a lock that guard() accepts
+        ends_with_guard  the key is deleted when the guard's lock is released or expires.
+                         Each later put of the key must repeat this, or the key stays for ever
+        ttl              the key is deleted after so many seconds, rounded up to whole ones
+        """
+        put = Put(key, value, if_revision, ends_with_guard, ttl)
+        return self.write([put], guard, timeout=timeout)
 
-        timeout = _WAIT_MAX if self.timeout is None else self.timeout
-        _expect_not_cancelled(stop)
-        connection = server.reuse(timeout, len(self.servers) == 1)
-        return server.call(timeout, _cancellable(read, connection, stop), connection)
+    def delete(self, key: str | bytes, *, prefix: bool = False, if_revision: int | None = None,
+               guard: Guard | DurableLock | None = None, timeout: float | None = None) -> int:
+        """Delete a key, and return whether it has existed. With `prefix`, delete all keys that
+        begin with it, and return their number. The other options are those of put()."""
+        delete = Delete(key, if_revision, prefix)
+        return _run(_delete(self._access, _BLOCKING, delete, guard, timeout))
 
-    def _post(self, connection: http.client.HTTPConnection, path: str,
-              body: dict | list[dict] | None, patience: float | None = None,
-              read: Callable[[http.client.HTTPResponse], Any] = _answer,
-              stop: _Latch | None = None) -> tuple[Any, float]:
-        """Make a call. Returns the answer, and the time before the request was sent, from which the
-        time of a lock counts. `patience` replaces the connection's timeout for the answer.
-        A list is sent as the messages of a stream. Without a body the method is GET.
-        After `stop` nothing is sent, also if a step needs a new connection."""
-        login = self._login
-        token = None if login is None else login.token
-        send = _cancellable(functools.partial(self._send, connection, path, body, patience, read),
-                            connection, stop)
-        if login is not None and token is None:
-            token = _cancellable(login.renew, connection, stop)(connection, None)
-        try:
-            try:
-                return send(token)
-            except _LoginNeeded:
-                if login is None:
-                    raise
-                return send(_cancellable(login.renew, connection, stop)(connection, token))
-        except _LoginNeeded as error:
-            raise self._failed_login(error) from None
+    def write(self, writes: Iterable[Put | Delete], guard: Guard | DurableLock | None = None, *,
+              timeout: float | None = None) -> int:
+        """Make all of these writes, or none. Returns the store's revision after them."""
+        return int(_run(_write(self._access, _BLOCKING, writes, guard, timeout)).revision)
 
-    def _send(self, connection: http.client.HTTPConnection, path: str,
-              body: dict | list[dict] | None, patience: float | None,
-              read: Callable[[http.client.HTTPResponse], Any],
-              token: str | None) -> tuple[Any, float]:
-        """One request of _post(). It is not repeated after a login."""
-        messages = [body] if isinstance(body, dict) else body or []
-        data = "\n".join(map(json.dumps, messages)).encode() or None
-        sent = now()
-        connection.request("GET" if body is None else "POST", path, data,
-                           {"Authorization": token} if token else {})
-        if patience is not None:
-            connection.sock.settimeout(patience)
-        with connection.getresponse() as response:
-            if token:
-                self._login.refresh(token, response)
-            return read(response), sent
+    def guard(self, lock: DurableLock) -> Guard:
+        """The caller's grant of a durable lock, for `guard=`. It never stands for a later grant.
+        The store checks it in the transaction of each write. Raises LockLost if it is over.
 
-    def _failed_login(self, error: _LoginNeeded) -> Error:
-        """For a request that is refused even after a login, or if the client has no password."""
-        if self._login is not None:
-            return _Transient(error.code, str(error))
-        advice = (". Or give the Client `user` and `password`" if self._has_certificate else
-                  ": give the Client `user` and `password`, or a certificate")
-        return Error(error.code, f"{error}{advice}")
+        `lock` is the handle of a `with` block, or a lock that this thread or task has acquired or
+        inherited. Any other caller gets a ValueError."""
+        return _guard_of(lock)
+
+    def watch(self, key: str | bytes, *, prefix: bool = False,
+              revision: int | None = None) -> Watch:
+        """Watch a key, or with `prefix` all keys that begin with it. The watch lists the present
+        keys, and then reports each later change. With `revision` it reports the changes from that
+        revision on instead. This call does not wait: the watch raises the cluster's errors."""
+        return Watch(_Stream(self._access, key, prefix, revision))

@@ -45,22 +45,6 @@ class LockLost(Error):
     """The lock has ended before the program has released it."""
 
 
-class _Transient(Error):
-    """Another server, or the same one a little later, may not have this error."""
-
-
-class _AskAgain(_Transient):
-    """After the other servers, this one is worth a second request in the same round."""
-
-
-class _GatewayError(_AskAgain):
-    """A proxy has answered with status 5xx. The server may have executed the request."""
-
-
-class _LoginNeeded(Error):
-    """The request had no token, or one that is not valid any more."""
-
-
 def _printable(text: str) -> str:
     """For a message. Text of other clients must not add a line, or steer a terminal."""
     return "".join(one if one.isprintable() else ascii(one)[1:-1] for one in text)

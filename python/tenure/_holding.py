@@ -3,11 +3,14 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import sys
+import types
 from typing import Callable
 
 from ._claims import _Claim, _Identity, _Mark, _Record, _find_mark, _marks
 from ._errors import Error, LockLost
-from ._threads import _caller, now
+from ._threads import _caller
+from ._waiting import _BLOCKING, _IMPATIENT, _IN_TASK, _after, _run, _Waiter
 
 
 class Holding:
@@ -34,7 +37,7 @@ class Holding:
         self.name = name
         self._is_for_tasks = False  # it is a lock of tenure.aio
         self._block: _Claim | None = None  # the claim of a handle
-        self._identity = _Identity()
+        self._identity = _Identity(name)
         self._new_claim = new_claim
         self._claims: list[_Claim] = []  # until their release, or the end of their block
         self._latest: _Claim | None = None
@@ -63,12 +66,15 @@ class Holding:
     def held(self, seconds=0.0):
         """True: no other client has the lock now, or gets it in the next `seconds`."""
         claim = self._current()
-        return claim is not None and claim.held(seconds)
+        if claim is None or claim.held(seconds):
+            return claim is not None
+        claim.is_loss_known = True
+        return False
 
     def remaining(self):
         """For how many seconds the lock is held without a further renewal."""
         claim = self._current()
-        return 0.0 if claim is None else claim.remaining()
+        return claim.remaining() if claim is not None and self.held() else 0.0
 
     def check(self, seconds=0.0):
         """Raise LockLost unless the lock is held, for so many seconds more."""
@@ -77,7 +83,7 @@ class Holding:
             raise LockLost("lost", f'the lock "{self.name}" is not held: acquire it first')
         if claim.held(seconds):
             return
-        left = claim.remaining()
+        left, claim.is_loss_known = claim.remaining(), True
         if left == 0:
             raise claim.loss()
         raise LockLost("lost", f'the lock "{self.name}" is held for only {left:.1f} s more, not '
@@ -86,47 +92,50 @@ class Holding:
     def acquire(self):
         """Wait for the lock, and return True. Raises LockTaken if another client has it when the
         wait is over, and Error if no server can grant it, or if release() has given the wait up."""
-        self._acquire(in_block=False)
+        self._acquire(None)
         return True
 
     def release(self):
         """Let others have the lock. Stop all work that needs it before. If the lock is not held,
-        this gives up the waits of other threads for it."""
-        claim = self._own()
+        this gives up the waits of other threads for it. It raises LockLost if the caller's lock was
+        lost, and no other call has shown that."""
+        claim, loss = self._own(), None
         if claim is None:
             claim = self._holder()
-            self._release([claim] if claim is not None else self._claims[:])
+            claims = [claim] if claim is not None else self._claims[:]
         elif claim in self._claims or self._holder() is not None or self._works_for_another():
-            self._release([claim])
+            claims, loss = [claim], self._unnoticed_loss(claim)
         else:
-            self._release([one for one in self._claims[:]
-                           if not one.is_accepted and self._covers(one.record)])
+            claims = [one for one in self._claims[:]
+                      if not one.is_accepted and self._covers(one.record)]
+        _run(self._release(claims, _BLOCKING))
+        if loss is not None:
+            raise loss
 
     def __enter__(self):
-        return self._acquire(in_block=True)
+        return self._acquire(sys._getframe(1))
 
     def __exit__(self, kind, *_):
-        claims, loss = self._leave_block()
-        self._release(claims)
-        if loss is not None and kind is None:
-            raise loss
+        claims = None
+        try:
+            claims = self._claims_of_block(sys._getframe(1))
+            _run(self._leave(claims, kind, _BLOCKING))
+        except BaseException:  # a signal handler may have raised it before the release
+            claims = self._claims_of_block(sys._getframe(1)) if claims is None else claims
+            _run(self._leave(claims, BaseException, _IMPATIENT))
+            raise
 
     async def __aenter__(self) -> Holding:
         claim, handle = self._prepare(in_block=True)
         try:
-            self._start(claim, handle)
-            await claim.decided.wait_async()
-            self._accept(claim, in_block=True)
+            await self._obtain(claim, handle, sys._getframe(1), _IN_TASK)
         except BaseException as reason:
-            await self._release_async([claim], type(reason))
+            await self._release([claim], _after(type(reason), _IN_TASK))
             raise
         return handle
 
-    async def __aexit__(self, kind: type | None, *_: object) -> None:
-        claims, loss = self._leave_block()
-        await self._release_async(claims, kind)
-        if loss is not None and kind is None:
-            raise loss
+    async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        await self._leave(self._claims_of_block(sys._getframe(1)), kind, _after(kind, _IN_TASK))
 
     def _mark(self) -> _Mark | None:
         """The tasks that a former holder starts after its block have no claim."""
@@ -196,61 +205,79 @@ class Holding:
             return
         if former.caller is claim.caller:
             former.may_have_workers = False
-            self._end(former)
+            self._end(former, _IMPATIENT)
             if former.in_block and not in_block:
                 claim.record.handles.add(former.record)
         elif not former.in_block and not in_block or not former.is_here():
             former.may_have_workers = False
 
-    def _start(self, claim: _Claim, handle: Holding) -> None:
+    async def _obtain(self, claim: _Claim, handle: Holding, block: types.FrameType | None,
+                      waiter: _Waiter) -> None:
         self._claims.append(claim)
         self._set_mark(_Mark(claim.record, has_left=False))
-        claim.start(handle)
-
-    def _accept(self, claim: _Claim, in_block: bool) -> None:
+        try:
+            await claim.obtain(waiter, handle)
+        except Error:
+            if not claim.released.is_set:
+                raise
         claim.expect_here("wait")
         if claim.released.is_set:
             raise claim.cancellation()
-        if claim.failure is not None:
-            raise claim.failure
         self._latest = claim
-        claim.in_block, claim.is_accepted = in_block, True
+        claim.block, claim.is_accepted = block, True
 
-    def _acquire(self, in_block: bool) -> Holding:
+    def _acquire(self, block: types.FrameType | None) -> Holding:
         if self._is_for_tasks and isinstance(_caller(), asyncio.Task):
             raise TypeError(f'`with` and acquire() would block the event loop until the lock '
                             f'"{self.name}" is free: write `async with lock:`')
-        claim, handle = self._prepare(in_block)
+        claim, handle = self._prepare(block is not None)
         try:
-            self._start(claim, handle)
-            claim.decided.wait()
-            self._accept(claim, in_block)
+            _run(self._obtain(claim, handle, block, _BLOCKING))
+            return handle
         except BaseException:  # also what a signal handler raises
-            self._release([claim])
+            claim.block = None
+            _run(self._release([claim], _BLOCKING))
             raise
-        return handle
 
-    def _leave_block(self) -> tuple[list[_Claim], LockLost | None]:
-        """The claims that end with the caller's innermost block, and the loss to report. A block
-        has several if it has called release() and acquire()."""
-        caller = _caller()
-        claims = [claim for claim in self._claims[:] if claim.caller is caller]
-        if not any(claim.in_block for claim in claims):  # another thread or task has entered it
-            claims = [claim for claim in self._claims[:] if claim.in_block][:1]
-        while any(claim.in_block for claim in claims[1:]):
-            del claims[0]
+    def _claims_of_block(self, frame: types.FrameType) -> list[_Claim]:
+        """The claims that end with the block that `frame` leaves. A block has several if it has
+        called release() and acquire().
+
+        Another thread or task may leave a block, as when asyncio closes an abandoned generator. So
+        the frame identifies the block, or else the object that leaves it, such as an ExitStack."""
+        claims, caller = self._claims[:], _caller()
+        blocks = [claim for claim in claims if claim.in_block]
+        if len(blocks) > 1:
+            blocks = [one for one in blocks if one.block is frame] or \
+                [one for one in blocks if _has_same_self(one.block, frame)] or blocks
+        own = [one for one in blocks if one.caller is caller]
+        if not own:
+            return blocks[:1]
+        return own[-1:] + [one for one in claims[claims.index(own[-1]):]
+                           if one.caller is caller and not one.in_block]
+
+    async def _leave(self, claims: list[_Claim], reason: type[BaseException] | None,
+                     waiter: _Waiter) -> None:
         is_lost = bool(claims) and not claims[-1].held() and not claims[-1].released.is_set
+        loss = claims[-1].loss() if is_lost and reason is None else None
         for claim in claims:
-            claim.in_block = False
-        return claims, claims[-1].loss() if is_lost else None
+            claim.block = None
+        await self._release(claims, waiter)
+        if loss is not None:
+            raise loss
 
-    def _end(self, claim: _Claim) -> float:
-        seconds = claim.release()
+    def _unnoticed_loss(self, claim: _Claim) -> LockLost | None:
+        """It must not hide an exception that is on its way."""
+        is_lost = claim.is_over() and not claim.released.is_set and claim.is_here()
+        is_new = not claim.is_loss_known and sys.exc_info()[0] is None
+        return claim.loss() if is_lost and is_new else None
+
+    def _end(self, claim: _Claim, waiter: _Waiter) -> None:
+        claim.give_back(waiter)
         if not claim.in_block:
             with contextlib.suppress(ValueError):  # another thread has released it, too
                 self._claims.remove(claim)
             self._note_end(claim)
-        return seconds
 
     def _note_end(self, claim: _Claim) -> None:
         """After a wait that has failed, the caller has the claim that it had before."""
@@ -262,12 +289,13 @@ class Holding:
         else:
             self._set_mark(before)
 
-    def _release(self, claims: list[_Claim]) -> None:
-        for claim, end in [(claim, now() + self._end(claim)) for claim in claims]:
-            if end > now():
-                claim.finished.wait(end - now())
+    async def _release(self, claims: list[_Claim], waiter: _Waiter) -> None:
+        for claim in claims:
+            self._end(claim, waiter)
+        for claim in claims:
+            await claim.finish(waiter)
 
-    async def _release_async(self, claims: list[_Claim], reason: type | None) -> None:
-        for claim, end in [(claim, now() + self._end(claim)) for claim in claims]:
-            if end > now() and reason is not GeneratorExit:  # a closed coroutine can't wait
-                await claim.finished.wait_async(end - now())
+
+def _has_same_self(one: types.FrameType | None, other: types.FrameType) -> bool:
+    owner = other.f_locals.get("self")
+    return one is not None and owner is not None and one.f_locals.get("self") is owner

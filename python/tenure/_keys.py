@@ -1,111 +1,103 @@
-"""The calls for keys. Those of asyncio run the same functions in another thread."""
+"""Reads and writes of keys."""
 from __future__ import annotations
 
+import ctypes
 import math
 from typing import Iterable
 
-from ._calls import _Call
-from ._durable import DurableLock
-from ._errors import Compacted
-from ._transactions import _guard_of, _Transaction
-from ._ttl import _write_with_ttl
-from ._values import (Delete, Guard, Listing, Pair, Put, _check_number, _check_prefix, _Json, _pair,
-                      _range, _revision)
-from ._watch import Watch, _Follower
-from ._writes import _write
+from ._access import _Access
+from ._errors import Conflict, _check_seconds
+from ._locks import DurableLock, _guard_of
+from ._native import (_IF_MISSING, _NOT_FOUND, _Guard, _Kind, _List, _Operation, _Pair, _Result,
+                      _Write)
+from ._values import (MISSING, Delete, Guard, Listing, Pair, Put, _bytes, _check_number,
+                      _check_prefix, _fields, _quoted, _text)
+from ._waiting import _Call, _Waiter
+
+_TTL_MAX = 9_000_000_000  # seconds; no server grants more
 
 
-def _get(call: _Call, key: str | bytes) -> Pair | None:
-    items = call.read(_range(key)).get("kvs")
-    return _pair(items[0]) if items else None
+async def _get(access: _Access, waiter: _Waiter, key: str | bytes,
+               timeout: float | None) -> Pair | None:
+    key = _bytes("key", key)
+    operation = _Operation(_Kind.GET, key=key, key_bytes=len(key),
+                           timeout_ns=access.limit_ns(timeout))
+    result = await _Call(access.handle(), waiter, operation).finish()
+    if result.error not in (0, _NOT_FOUND):
+        raise result.failure()
+    return None if result.error else Pair(*_fields(_Pair.from_address(result.pair)))
 
 
-def _list(call: _Call, prefix: str | bytes, limit: int | None) -> Listing:
+async def _list(access: _Access, waiter: _Waiter, prefix: str | bytes, limit: int | None,
+                timeout: float | None) -> Listing:
     _check_number("limit", limit, 1)
-    keys = _range(prefix, True)
-    while True:
-        listing = Listing()
-        try:
-            for page in call.pages(keys, limit or math.inf):
-                listing.extend(map(_pair, page.get("kvs", [])))
-                listing.revision = listing.revision or _revision(page)
-                listing.has_more = page.get("more", False)
-            return listing
-        except Compacted as error:
-            call.check_time(error)
+    prefix = _bytes("key", prefix)
+    operation = _Operation(_Kind.LIST, key=prefix, key_bytes=len(prefix), limit=limit or 0,
+                           timeout_ns=access.limit_ns(timeout))
+    result = await _Call(access.handle(), waiter, operation).finish()
+    if result.error:
+        raise result.failure()
+    found = _List.from_address(result.list)
+    pairs = map(_Pair.from_address, found.pairs[:found.count])
+    listing = Listing(map(Pair._make, map(_fields, pairs)))
+    listing.revision, listing.has_more = found.revision, found.has_more
+    return listing
 
 
-def _commit(call: _Call, transaction: _Transaction) -> _Json:
-    answer = (_write_with_ttl(call, transaction.body, transaction.puts_by_ttl)
-              if transaction.puts_by_ttl else _write(call, transaction.body))
-    if not answer.get("succeeded"):
-        raise transaction.failure(answer)
-    return answer
+def _ttl_ns(ttl: float | None) -> int:
+    _check_seconds("ttl", ttl)
+    if ttl is not None and (isinstance(ttl, bool) or not 0 < ttl <= _TTL_MAX):
+        raise ValueError(f"ttl={ttl!r}: write a number of seconds above 0 and up to {_TTL_MAX}, "
+                         "or None for a key that stays")
+    return math.ceil(ttl or 0) * 1_000_000_000
 
 
-def _deleted(answer: _Json, is_prefix: bool) -> int:
-    """The result of delete()."""
-    (response,) = answer["responses"]
-    count = int(response["response_delete_range"].get("deleted", 0))
-    return count if is_prefix else count > 0
+def _fill(change: _Write, write: Put | Delete) -> None:
+    if not isinstance(write, (Put, Delete)):
+        raise TypeError(f"a write is of type {type(write).__name__}: give a Put or a Delete")
+    change.key = key = _bytes("key", write.key)
+    change.key_bytes = len(key)
+    if write.if_revision is not None:
+        _check_number("if_revision", write.if_revision, MISSING)
+        change.revision = write.if_revision or _IF_MISSING
+    if isinstance(write, Delete):
+        _check_prefix(write.prefix)
+        if write.prefix and write.if_revision is not None:
+            raise ValueError(f"the prefix {_quoted(key)} has no revision: leave out if_revision")
+        change.is_delete, change.is_prefix = True, write.prefix
+        return
+    change.value = value = _bytes("value", write.value)
+    change.value_bytes, change.ends_with_guard = len(value), write.ends_with_guard
+    if write.ttl is not None:
+        change.ttl_ns = _ttl_ns(write.ttl)
 
 
-class _KeyCalls:
-    """The calls of Client for keys."""
+async def _write(access: _Access, waiter: _Waiter, writes: Iterable[Put | Delete],
+                 guard: Guard | DurableLock | None, timeout: float | None) -> _Result:
+    if guard is not None and not isinstance(guard, Guard):
+        guard = _guard_of(guard)
+    if isinstance(writes, (Put, Delete)):
+        raise TypeError("write() takes a list of writes: put this one into brackets")
+    writes = list(writes)
+    if not writes:
+        raise ValueError("there is nothing to write: give at least one Put or Delete")
+    changes = (_Write * len(writes))()
+    for change, write in zip(changes, writes):
+        _fill(change, write)
+    operation = _Operation(_Kind.WRITE, writes=changes, count=len(writes),
+                           timeout_ns=access.limit_ns(timeout))
+    if guard is not None:
+        operation.guard = ctypes.pointer(_Guard(guard.token, guard._lease, guard._key))
+    result = await _Call(access.handle(), waiter, operation).finish()
+    if result.error:
+        failure = result.failure()
+        if isinstance(failure, Conflict):
+            failure.key = _text(_bytes("key", writes[result.conflict].key))
+        raise failure
+    return result
 
-    def _begin_call(self, timeout: float | None) -> _Call:
-        raise NotImplementedError
 
-    def get(self, key: str | bytes, *, timeout: float | None = None) -> Pair | None:
-        """Read a key, linearizably. None: it does not exist."""
-        return _get(self._begin_call(timeout), key)
-
-    def list(self, prefix: str | bytes, *, limit: int | None = None,
-             timeout: float | None = None) -> Listing:
-        """Read the keys that begin with `prefix`, or the first `limit` of them, at one revision."""
-        return _list(self._begin_call(timeout), prefix, limit)
-
-    def put(self, key: str | bytes, value: str | bytes, *, if_revision: int | None = None,
-            guard: Guard | DurableLock | None = None, ends_with_guard: bool = False,
-            ttl: float | None = None, timeout: float | None = None) -> int:
-        """Set a key, and return its new revision.
-
-        if_revision      raise Conflict unless the key has this revision, or is MISSING
-        guard            raise LockLost unless this grant of a lock still holds. It is a Guard, or
-                         a lock that guard() accepts
-        ends_with_guard  the key is deleted when the guard's lock is released or expires.
-                         Each later put of the key must repeat this, or the key stays for ever
-        ttl              the key is deleted after so many seconds, rounded up to whole ones
-        """
-        put = Put(key, value, if_revision, ends_with_guard, ttl)
-        return self.write([put], guard, timeout=timeout)
-
-    def delete(self, key: str | bytes, *, prefix: bool = False, if_revision: int | None = None,
-               guard: Guard | DurableLock | None = None, timeout: float | None = None) -> int:
-        """Delete a key, and return whether it has existed. With `prefix`, delete all keys that
-        begin with it, and return their number. The other options are those of put()."""
-        transaction = _Transaction([Delete(key, if_revision, prefix)], guard)
-        return _deleted(_commit(self._begin_call(timeout), transaction), prefix)
-
-    def write(self, writes: Iterable[Put | Delete], guard: Guard | DurableLock | None = None, *,
-              timeout: float | None = None) -> int:
-        """Make all of these writes, or none. Returns the store's revision after them."""
-        transaction = _Transaction(writes, guard)
-        return _revision(_commit(self._begin_call(timeout), transaction))
-
-    def guard(self, lock: DurableLock) -> Guard:
-        """The caller's grant of a durable lock, for `guard=`. It never stands for a later grant.
-        The store checks it in the transaction of each write. Raises LockLost if it is over.
-
-        `lock` is the handle of a `with` block, or a lock that this thread or task has acquired or
-        inherited. Any other caller gets a ValueError."""
-        return _guard_of(lock)
-
-    def watch(self, key: str | bytes, *, prefix: bool = False,
-              revision: int | None = None) -> Watch:
-        """Watch a key, or with `prefix` all keys that begin with it. The watch lists the present
-        keys, and then reports each later change. With `revision` it reports the changes from that
-        revision on instead. This call does not wait: the watch raises the cluster's errors."""
-        _check_number("revision", revision, 0)
-        _check_prefix(prefix)
-        return Watch(_Follower(self._begin_call(math.inf), _range(key, prefix), revision or 0))
+async def _delete(access: _Access, waiter: _Waiter, delete: Delete,
+                  guard: Guard | DurableLock | None, timeout: float | None) -> int:
+    count: int = (await _write(access, waiter, [delete], guard, timeout)).deleted
+    return count if delete.prefix else count > 0

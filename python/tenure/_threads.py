@@ -1,25 +1,19 @@
-"""The clock, the package's threads, and what happens to them at fork() and at exit."""
+"""The clock, the package's threads, and what happens to them at fork()."""
 from __future__ import annotations
 
 import asyncio
-import atexit
 import contextlib
 import math
 import os
 import queue
 import threading
 import time
-import weakref
-from typing import TYPE_CHECKING, Any, Callable, Iterator
+from typing import Any, Callable, Iterator
 
 from ._errors import Error
 
-if TYPE_CHECKING:
-    from ._claims import _Claim
-    from ._sockets import _Socket
-
 # A clock that is never set, and that continues while the machine is suspended.
-_CLOCK = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
+_CLOCK = time.CLOCK_BOOTTIME
 _WAIT_MAX = 86400.0
 _SIGNAL_DELAY_MAX = 0.1  # until a signal handler runs, while the main thread waits
 
@@ -132,36 +126,7 @@ def _per_process(make: Callable[[], Any]) -> Callable[[], Any]:
     return get
 
 
-class _ForkGate:
-    """Keeps fork() from running while another thread is in OpenSSL, whose locks would stay locked
-    in the child. No call inside waits for the network, so fork() does not either."""
-
-    def __init__(self) -> None:
-        self._entry = threading.RLock()
-        self._inside: set[int] = set()
-
-    def call(self, function: Callable, *arguments: Any, **options: Any) -> Any:
-        try:
-            with self._entry:
-                self._inside.add(threading.get_ident())
-            return function(*arguments, **options)
-        finally:
-            self._inside.discard(threading.get_ident())
-
-    def close(self) -> None:
-        self._entry.acquire()
-        while self._inside - {threading.get_ident()}:
-            time.sleep(0.001)
-
-    def open(self) -> None:
-        self._entry.release()
-
-
-_openssl = _per_process(_ForkGate)
 _exiting = _Latch()  # the interpreter runs its exit functions
-_running: set[_Claim] = set()  # the claims whose thread runs, here or in an ancestor
-_last_finish = [-math.inf]  # when the thread of a released claim has last ended
-_sockets: weakref.WeakSet[_Socket] = weakref.WeakSet()
 
 
 def _caller() -> object:
@@ -179,36 +144,3 @@ def _ended(code: str, message: str) -> BaseException:
     if _exiting.is_set and thread.daemon and not isinstance(thread, _Thread):
         return SystemExit()
     return Error(code, message)
-
-
-def _at_exit() -> None:
-    """Give up all waits. Release the locks too, unless a daemon thread may still work under one:
-    then they end with their time. Hundreds of claims need longer than one, so the exit waits as
-    long as the servers keep confirming some."""
-    _exiting.set()
-    is_alone = all(isinstance(thread, _Thread) or thread is threading.current_thread()
-                   for thread in threading.enumerate())
-    began = now()
-    ends = [(claim, now() + claim.release()) for claim in list(_running)
-            if is_alone or not claim.held()]
-    for claim, end in ends:
-        while claim.is_here() and not claim.finished.is_set:
-            extended = min(_last_finish[0] + _GIVE_UP_SECONDS, began + claim.release_seconds)
-            if (left := max(end, extended) - now()) <= 0:
-                break
-            claim.finished.wait(left)
-
-
-def _in_child() -> None:
-    """Drop the parent's sockets. Else the server would keep the waits of a parent that has died.
-    The descriptors stay in use, because their objects close them later."""
-    for sock in list(_sockets):
-        if sock.fileno() >= 0:
-            with open(os.devnull, "rb") as null:
-                os.dup2(null.fileno(), sock.fileno(), inheritable=False)
-    _sockets.clear()
-
-
-atexit.register(_at_exit)
-os.register_at_fork(before=lambda: _openssl().close(), after_in_parent=lambda: _openssl().open(),
-                    after_in_child=_in_child)

@@ -1,17 +1,21 @@
-"""The arguments and results of the calls for keys."""
+"""The arguments and results of calls."""
 from __future__ import annotations
 
-import base64
 import dataclasses
 import enum
-from typing import Any, Dict, List, NamedTuple
+from typing import List, NamedTuple
 
-from ._answers import _base64
 from ._errors import _printable
+from ._native import _Pair
 
 MISSING = 0  # as `if_revision`: the key does not exist
 
-_Json = Dict[str, Any]
+
+class Holder(NamedTuple):
+    """A client that has a lock: see Client.who()."""
+    label: str
+    token: int
+    table: str | None  # None: the lock is durable
 
 
 class Pair(NamedTuple):
@@ -75,7 +79,7 @@ class Guard:
     """One grant of a durable lock: see Client.guard()."""
     name: str
     token: int  # the revision that has created the holder's key
-    _key: str  # the holder's, in base64
+    _key: bytes  # the holder's
     _lease: int
 
 
@@ -95,17 +99,6 @@ def _quoted(key: bytes) -> str:
     return f'"{_printable(_text(key))}"'
 
 
-def _range(key: str | bytes, is_prefix: bool = False) -> _Json:
-    first = _bytes("key", key)
-    if not is_prefix and not first:
-        raise ValueError("the key is empty: give at least one character")
-    if not is_prefix:
-        return {"key": _base64(first)}
-    stem = first.rstrip(b"\xff")
-    end = stem[:-1] + bytes([stem[-1] + 1]) if stem else b"\0"  # a zero means "no end"
-    return {"key": _base64(first or b"\0"), "range_end": _base64(end)}
-
-
 def _check_number(option: str, value: int | None, least: int) -> None:
     if value is not None and (isinstance(value, bool) or not isinstance(value, int)):
         raise TypeError(f"{option}={value!r}: write a whole number, or None")
@@ -118,10 +111,6 @@ def _check_prefix(prefix: object) -> None:
         raise TypeError(f"prefix={prefix!r}: give the prefix as the key, with prefix=True")
 
 
-def _pair(item: _Json) -> Pair:
-    return Pair(_text(base64.b64decode(item["key"])), base64.b64decode(item.get("value", "")),
-                int(item["mod_revision"]))
-
-
-def _revision(answer: _Json) -> int:
-    return int(answer.get("header", {}).get("revision", 0))
+def _fields(pair: _Pair) -> tuple[str, bytes, int]:
+    return (pair.key[:pair.key_bytes].decode(errors="surrogateescape"),
+            pair.value[:pair.value_bytes], pair.revision)

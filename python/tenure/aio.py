@@ -6,32 +6,25 @@
         async for event in client.watch("reports/", prefix=True):
             print(event.kind, event.key, event.text)
 
-Each call runs the code of tenure.Client in a thread of this package, which is not of the loop's
-executor. Cancelling a task cuts the connection of its call. After that nothing more is sent, but a
-write that was already sent may have been done.
+The library runs each call in a thread of its own, and the event loop waits for its descriptor.
+Cancelling a task cancels its call. A write that was already sent may have been done.
 """
 from __future__ import annotations
 
 import builtins
-import math
-from typing import Any, Callable, Iterable, TypeVar
+from typing import Any, Iterable, TypeVar
 
-from . import _client, _keys, _watch
-from ._calls import _Call
-from ._durable import DurableLock
+from . import _client
 from ._environment import _options_of_environment
-from ._errors import Error, _check_seconds
-from ._plain import Lock
-from ._queue import Holder
-from ._registration import _Keeper
-from ._threads import _GIVE_UP_SECONDS, _WAIT_MAX, now
-from ._transactions import _Transaction
-from ._values import Delete, Event, Guard, Listing, Pair, Put, _revision
-from ._workers import _in_worker
+from ._keys import _delete, _get, _list, _write
+from ._locks import DurableLock, Lock, _who
+from ._registration import _Entry, _register
+from ._values import Delete, Event, Guard, Holder, Listing, Pair, Put
+from ._waiting import _IN_TASK, _after
+from ._watch import _Stream
 
 __all__ = ["Client", "Registration", "Watch"]
 
-_Result = TypeVar("_Result")
 _Lock = TypeVar("_Lock", Lock, DurableLock)
 
 
@@ -46,14 +39,15 @@ class Client:
 
     def __init__(self, endpoints: str = "127.0.0.1:2379", **options: Any) -> None:
         self._client = _client.Client(endpoints, **options)
+        self._access = self._client._access
 
     @classmethod
     def from_environment(cls, **options: Any) -> Client:
         return cls(**_options_of_environment(options))
 
     @property
-    def timeout(self) -> float:
-        return float(self._client.timeout)
+    def timeout(self) -> float | None:
+        return self._client.timeout
 
     async def close(self) -> None:
         self._client.close()
@@ -79,28 +73,17 @@ class Client:
     async def register(self, key: str | bytes, value: str | bytes, *, ttl: float = 10,
                        timeout: float | None = None) -> Registration:
         """If the task is cancelled, a key that was already written is removed."""
-        keeper = _Keeper(self._client, key, value, ttl, timeout)
-        try:
-            keeper.start()
-            await keeper.started.wait_async()
-            keeper.expect_started()
-            return Registration(keeper)
-        except BaseException as reason:
-            seconds = min(keeper.close(), _GIVE_UP_SECONDS)
-            if not isinstance(reason, GeneratorExit):  # a closed coroutine can't wait
-                await keeper.finished.wait_async(seconds)
-            raise
+        return Registration(await _register(self._access, _IN_TASK, key, value, ttl, timeout))
 
     async def who(self, name: str, *, table: str | None = None) -> builtins.list[Holder]:
-        self._client._expect_open()
-        return await _in_worker(lambda stop: self._client._who(name, table, stop))
+        return await _who(self._access, _IN_TASK, name, table)
 
     async def get(self, key: str | bytes, *, timeout: float | None = None) -> Pair | None:
-        return await self._call(timeout, _keys._get, key)
+        return await _get(self._access, _IN_TASK, key, timeout)
 
     async def list(self, prefix: str | bytes, *, limit: int | None = None,
                    timeout: float | None = None) -> Listing:
-        return await self._call(timeout, _keys._list, prefix, limit)
+        return await _list(self._access, _IN_TASK, prefix, limit, timeout)
 
     async def put(self, key: str | bytes, value: str | bytes, *, if_revision: int | None = None,
                   guard: Guard | DurableLock | None = None, ends_with_guard: bool = False,
@@ -111,93 +94,69 @@ class Client:
     async def delete(self, key: str | bytes, *, prefix: bool = False,
                      if_revision: int | None = None, guard: Guard | DurableLock | None = None,
                      timeout: float | None = None) -> int:
-        transaction = _Transaction([Delete(key, if_revision, prefix)], guard)
-        return _keys._deleted(await self._call(timeout, _keys._commit, transaction), prefix)
+        delete = Delete(key, if_revision, prefix)
+        return await _delete(self._access, _IN_TASK, delete, guard, timeout)
 
     async def write(self, writes: Iterable[Put | Delete], guard: Guard | DurableLock | None = None,
                     *, timeout: float | None = None) -> int:
-        transaction = _Transaction(writes, guard)  # here, because the grant is that of this task
-        return _revision(await self._call(timeout, _keys._commit, transaction))
+        return int((await _write(self._access, _IN_TASK, writes, guard, timeout)).revision)
 
     def guard(self, lock: DurableLock) -> Guard:
         return self._client.guard(lock)
 
     def watch(self, key: str | bytes, *, prefix: bool = False,
               revision: int | None = None) -> Watch:
-        return Watch(self._client.watch(key, prefix=prefix, revision=revision))
-
-    async def _call(self, timeout: float | None, function: Callable[..., _Result],
-                    *arguments: Any) -> _Result:
-        """The time counts from when a thread has the call, so a burst of calls does not fail."""
-        self._client._expect_open()
-        return await _in_worker(
-            lambda stop: function(_Call(self._client, timeout, stop), *arguments))
+        return Watch(_Stream(self._access, key, prefix, revision))
 
 
 class Registration:
-    """tenure.Registration, for `async with`. Its thread also renews it while the event loop is
+    """tenure.Registration, for `async with`. The library also renews it while the event loop is
     blocked, and completes an update or a close whose task is cancelled."""
 
-    def __init__(self, keeper: _Keeper) -> None:
-        self._keeper = keeper
+    def __init__(self, entry: _Entry) -> None:
+        self._entry = entry
 
     @property
     def registered(self) -> bool:
-        return self._keeper.is_registered()
+        return self._entry.is_active()
 
     async def update(self, value: str | bytes) -> None:
-        tried, seconds = self._keeper.update(value)
-        await tried.wait_async(seconds)
+        await self._entry.update(_IN_TASK, value)
 
     async def close(self) -> None:
-        await self._keeper.finished.wait_async(self._keeper.close())
+        await self._entry.close(_IN_TASK)
 
     async def __aenter__(self) -> Registration:
         return self
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        if kind is GeneratorExit:  # a closed coroutine can't wait
-            self._keeper.close()
-        else:
-            await self.close()
+        await self._entry.close(_after(kind, _IN_TASK))
 
 
 class Watch:
     """tenure.Watch, for `async for` and `async with`. A cancelled wait loses no event."""
 
-    def __init__(self, watch: _watch.Watch) -> None:
-        self._watch = watch
+    def __init__(self, stream: _Stream) -> None:
+        self._stream = stream
 
     @property
     def in_touch(self) -> bool:
-        return self._watch.in_touch
+        return self._stream.is_in_touch()
 
     async def next(self, timeout: float | None = None) -> Event | None:
         """The next event, or None if none has come within `timeout` seconds."""
-        _check_seconds("timeout", timeout)
-        end = math.inf if timeout is None else now() + float(timeout)
-        while True:
-            arrival = self._watch._follower.next_arrival()
-            event = self._watch.next(0)
-            if event is not None or not now() < end:
-                return event
-            await arrival.wait_async(min(end - now(), _WAIT_MAX))
+        return await self._stream.next(_IN_TASK, timeout)
 
     async def close(self) -> None:
-        self._watch.close()
+        self._stream.close()
 
     def __aiter__(self) -> Watch:
         return self
 
     async def __anext__(self) -> Event:
-        try:
-            while (event := await self.next()) is None:
-                pass
-            return event
-        except Error as error:
-            if error.code == "cancelled":
-                raise StopAsyncIteration from None
-            raise
+        if (event := await self._stream.next_until_closed(_IN_TASK)) is None:
+            raise StopAsyncIteration
+        return event
 
     async def __aenter__(self) -> Watch:
         return self

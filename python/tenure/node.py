@@ -39,19 +39,19 @@ import traceback
 import types
 from typing import Any, Callable, Iterator, NamedTuple, Sequence
 
-from ._claims import _Claim
+from ._claims import _Claim, _running
 from ._errors import Error, LockTaken, _check_seconds, _refuse_deferred
 from ._holding import Holding
-from ._threads import _WAIT_MAX, _Latch, _OfProcess, _Thread, _ended, _exiting, now, _per_process
-from ._version import __version__
+from ._library import load_current
+from ._threads import (_GIVE_UP_SECONDS, _WAIT_MAX, _Latch, _OfProcess, _Thread, _ended, _exiting,
+                       now, _per_process)
+from ._waiting import _Waiter
 
 __all__ = ["Comparison", "Group", "GroupMembers", "Leadership", "Member", "Node", "NodeLock",
            "Obstacle", "RolledBack", "backup_from_files", "restore_backups"]
 
 _log = logging.getLogger("tenure")
 
-# The library must have this version or a later one. A test compares the structs with its headers.
-_VERSION = __version__
 _RESULT_BYTES_MAX = 1 << 20
 _MACHINE = 1           # the id of the state machine in its group
 _RETRY = 1
@@ -240,31 +240,9 @@ _FUNCTIONS = {
 }
 
 
-def _load_library(name: str) -> ctypes.CDLL:
-    """Loads the wheel's own copy (tools/wheel.sh), or without a wheel the machine's library."""
-    bundled = os.path.join(f"{os.path.dirname(__file__)}.libs", f"tenure-{name}")
-    is_bundled = os.path.exists(bundled)
-    try:
-        return ctypes.CDLL(bundled if is_bundled else name)
-    except OSError as error:
-        if is_bundled:
-            remedy = ("The wheel needs the system's OpenSSL 3, zlib and libcrypt (on Debian: apt "
-                      "install libssl3 zlib1g libcrypt1). If the system's glibc is too old, build "
-                      "the wheel on this system with `make wheel`")
-        else:
-            remedy = (f"Install the wheel of tenure {_VERSION}, which contains it. Or run `make "
-                      "install` in tenure's sources, or name its folder in LD_LIBRARY_PATH")
-        raise OSError(f"cannot load the C library {name} ({error}). {remedy}") from error
-
-
 @functools.lru_cache(maxsize=None)
 def _library():
-    library = _load_library("libtenure.so.0")
-    library.tn_library_version.restype = _text
-    version = library.tn_library_version().decode()
-    if list(map(int, version.split("."))) < list(map(int, _VERSION.split("."))):
-        raise ImportError(f"libtenure.so has version {version}, and tenure.node needs "
-                          f"{_VERSION} or a later one: install that library")
+    library = load_current("libtenure.so.0")
     sizes = (_Size * (len(_SIZES) + 1))(*_SIZES.values())
     for name, (result, *arguments) in _FUNCTIONS.items():
         function = getattr(library, name)
@@ -894,13 +872,20 @@ class _Waiters:
 
 
 class _NodeClaim(_Claim):
-    """A claim with a lease of the library. Closing the node releases it."""
+    """A claim with a lease of the library. Closing the node releases it. The claim's thread makes
+    all calls that wait, so a signal or a cancelled task cannot leave a step half done."""
+
+    _RELEASE_SECONDS = 10.0
 
     def __init__(self, node: Node, name: str, wait: float | None, table: str) -> None:
         super().__init__(name, wait)
         node._handle.expect_open()
         self._node = node
         self._table = table
+        self._failure: Exception | None = None  # why the lock was not granted
+        self._decided = _Latch()  # obtain() may return
+        self._finished = _Latch()  # the thread has ended
+        self._finish_by = 0.0
         self._epoch = 0  # of the tenure: a later one of this node is another lock
         self._lease = _Handle("lock")
         self._uses = contextlib.ExitStack()  # of the node, until the lease is freed
@@ -910,9 +895,49 @@ class _NodeClaim(_Claim):
             return _ended("TN_ERROR_CLOSED", "the node is closed")
         return super().cancellation()
 
-    def release(self) -> float:
-        seconds = super().release()
-        return 0.0 if _main_call()._is_owned() else seconds  # _give_back() waits for that call
+    async def obtain(self, waiter: _Waiter, lock: Any) -> None:
+        _Thread(self._run).start()
+        await waiter.latch(self._decided, math.inf)
+        if self._failure is not None:
+            raise self._failure
+
+    def give_back(self, waiter: _Waiter) -> None:
+        if not self.is_here() or sys.is_finalizing():  # the thread runs no more
+            self.released.is_set = True
+        elif not self.released.is_set:
+            self._finish_by = now() + (self._RELEASE_SECONDS if self.held() else _GIVE_UP_SECONDS)
+            self.released.set()
+            self._decided.set()
+
+    async def finish(self, waiter: _Waiter) -> None:
+        if self.is_busy():
+            await waiter.latch(self._finished, self._finish_by - now())
+
+    def is_busy(self) -> bool:
+        """The thread's end waits for a call that the main thread is in."""
+        return (self.is_here() and not self._finished.is_set and now() < self._finish_by and
+                not _main_call()._is_owned())
+
+    def _run(self) -> None:
+        _running.add(self)
+        try:
+            try:
+                self._obtain()
+                self._is_granted = True
+                self._decided.set()
+                self.released.wait()
+            finally:
+                self._is_granted = False
+                if self.is_here():
+                    self._close_lease()
+        except Exception as error:
+            if self._decided.is_set and not self.released.is_set and self.is_here():
+                _log.exception('the lock "%s" has ended by an error', self.name)
+            self._failure = error
+        finally:
+            _running.discard(self)
+            self._finished.set()
+            self._decided.set()
 
     def _obtain(self) -> None:
         node = self._uses.enter_context(self._node._handle.use())
@@ -926,7 +951,7 @@ class _NodeClaim(_Claim):
             if error == _TIMEOUT:
                 self._node._expect_member()
                 self._end_wait_if_due()
-        self.token, self._epoch = view.token, view.epoch
+        self.record.token, self._epoch = view.token, view.epoch
 
     def _open_lease(self, node: ctypes.c_void_p) -> None:
         """The first waiter polls, because the library reports no release by a client of this node.
@@ -969,8 +994,8 @@ class _NodeClaim(_Claim):
             owned = self._lease.call(_library().tn_node_lease_owned, ctypes.byref(token),
                                      ctypes.byref(deadline))
             # Without a data directory all tokens are 0.
-            is_same = owned and token.value == self.token and (
-                self.token != 0 or self._node.who(self.name, self._table).epoch == self._epoch)
+            is_same = owned and token.value == self.record.token and (
+                token.value != 0 or self._node.who(self.name, self._table).epoch == self._epoch)
         except Error as error:
             if error.code != "TN_ERROR_CLOSED":
                 raise
@@ -983,12 +1008,9 @@ class _NodeClaim(_Claim):
         with contextlib.suppress(Error):  # the node has just been closed
             if self._node.removed():
                 return _REMOVED[1]
-        return self.TIME_OVER
+        return "its time is over"
 
-    def _keep(self) -> None:
-        self.released.wait()
-
-    def _give_back(self) -> None:
+    def _close_lease(self) -> None:
         with self._uses:
             if lease := self._lease.take():
                 _library().tn_node_lease_close(lease)

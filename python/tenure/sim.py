@@ -26,6 +26,7 @@ from typing import Any, Callable
 
 from . import node
 from ._errors import _refuse_deferred
+from ._library import load
 from .node import _completed, _hash, _int, _pointer, _size, _text, _u32, _u64
 
 __all__ = ["Fault", "Report", "run"]
@@ -70,7 +71,7 @@ class Report:
 @functools.lru_cache(maxsize=None)
 def _run_seeds() -> Callable[..., int]:
     node._library()
-    function = node._load_library("libtenure-sim.so.0").tn_sim_run_sized
+    function = load("libtenure-sim.so.0").tn_sim_run_sized
     function.restype, function.argtypes = _int, [_pointer] * 3
     sizes = [*node._SIZES.values(), (40, ctypes.sizeof(_Options)),
              (41, ctypes.sizeof(_Report))]

@@ -73,7 +73,7 @@ def restart(machine):
 
 def install(machine, key):
     files = [key, BUILD / "bin/examples/kv", SOURCE / "examples/kv/kv.service"]
-    sh(machine, f"dpkg -i {systemd.share(systemd.package_of(BUILD))}\n"
+    sh(machine, f"dpkg -i {systemd.packages_of(BUILD)}\n"
                 f"cp {' '.join(map(systemd.share, files))} .\n"
                 f"mkdir /var/lib/kv; mount --bind {systemd.new_disk('1g')} /var/lib/kv")
     sh(machine, replaced(GUIDE.block("useradd"), "NAME=a", f"NAME={name_of(machine)}"))

@@ -3,7 +3,7 @@
     systemd.enter()                    # first in the test: starts it again, in a box
     network = systemd.Network()
     machine = network.add("a.example")
-    machine.shell(f"dpkg -i {systemd.share(systemd.package_of(cluster.BUILD))}")
+    machine.shell(f"dpkg -i {systemd.packages_of(cluster.BUILD)}")
     machine.reboot()
 
 A machine is a hosts.Host. It shares no file with the test but those below hosts.ROOTS, which it
@@ -53,17 +53,18 @@ def debian_root():
     return pathlib.Path(done.stdout.strip()) if done.returncode == 0 else None
 
 
-def package_of(build):
-    """The package `tenure` of a finished build. It is made if it is missing or stale."""
+def packages_of(build):
+    """The packages `tenure` and `libtenure-client0` of a finished build, as words for a machine's
+    shell. They are made if they are missing or stale."""
     def make():
         source = releases.source_of(build)
         inputs = [*build.glob("bin/tenure*"), *source.glob("packaging/[ds]*/**/*")]
         newest = max(path.stat().st_mtime for path in inputs)
         if not any(path.stat().st_mtime > newest for path in build.glob("deb/tenure_*.deb")):
             releases.must(source / "tools/deb.sh", build)
-        return next(build.glob("deb/tenure_*.deb"))
+        return [next(build.glob(f"deb/{name}_*.deb")) for name in ("tenure", "libtenure-client0")]
 
-    return prepared("deb", make)
+    return " ".join(str(share(package)) for package in prepared("deb", make))
 
 
 def enter():

@@ -20,7 +20,8 @@ RUNNER = SOURCE / "tools" / "test.py"
 
 GOOD = "{ echo 1..2; echo 'ok 1 - a'; echo 'ok 2 - b'; }"  # one command, as it follows &&
 NINJA = "rule touch\n  command = touch $out\n" + "\n".join(
-    f"build {target}: touch" for target in ("bin/tenure", "bin/tenured", "more", "other"))
+    f"build {target}: touch"
+    for target in ("bin/tenure", "bin/tenured", "python_client", "more", "other"))
 CMOCKA_SKIP = "echo 1..2; echo 'ok 1 - a'; echo 'no loop devices'; echo 'not ok 2 # SKIP b'"
 # Ends after two pauses. It is in another session than the program that has started it.
 AWAIT_PAUSES = ("setsid --wait sh -c 'n=0; trap \"n=\\$((n + 1))\" CONT; for i in $(seq 300); do "

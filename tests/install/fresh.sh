@@ -109,7 +109,8 @@ one_program_runs_the_first_example() {
 
 one_package_runs_the_first_example() {
     system package curl && cp "$built"/build/deb/*.deb "$folder/package/tmp/" &&
-        inside package 'apt-get install -y -q /tmp/tenure_*.deb' && first_example package
+        inside package 'apt-get install -y -q /tmp/tenure_*.deb /tmp/libtenure-client0_*.deb' &&
+        first_example package
 }
 
 library_of_the_packages_is_embedded() {
@@ -125,9 +126,11 @@ packages_are_removed() {
         ! find "$folder/package"/{usr,etc} -not -type d -iname '*tenure*' | grep .
 }
 
-python_locks() {
+python_locks() { # a copied folder, with the installed library
     system python python3 && cp -r python/tenure "$folder/python/root/" &&
         cp "$built/build/static/tenured" "$folder/python/usr/local/bin/" &&
+        cp "$built"/build/deb/libtenure-client0_*.deb "$folder/python/tmp/" &&
+        inside python 'apt-get install -y -q /tmp/libtenure-client0_*.deb' &&
         offline python "$(python_example)" && python_example_has_worked "$folder/output"
 }
 
@@ -138,6 +141,19 @@ python_replicates_a_counter() {
         offline python 'for i in a b c; do
             timeout 30 python3 counter.py $i a=127.0.0.1:7101,b=127.0.0.1:7102,c=127.0.0.1:7103 &
         done; wait' && printed 'total 10$'
+}
+
+# pip names the packages that it lacks, and those are enough.
+git_url_locks() {
+    local pip='venv/bin/pip install -q --no-index --no-build-isolation git+file://$PWD/sources'
+    system pip git python3-venv python3-setuptools python3-wheel &&
+        git clone -q --no-hardlinks . "$folder/pip/root/sources" &&
+        cp "$built/build/static/tenured" "$folder/pip/usr/local/bin/" &&
+        inside pip "python3 -m venv --system-site-packages venv && ! $pip 2>said &&
+            apt-get install -y -q --no-install-recommends \$(sed -n 's/.*: apt install //p' said) &&
+            $pip && rm -r sources" &&
+        offline pip ". venv/bin/activate; $(python_example)" &&
+        python_example_has_worked "$folder/output"
 }
 
 suite=${1:-bookworm}
@@ -155,6 +171,7 @@ if [ $failed -eq 0 ]; then
     check packages_are_removed
     check python_locks
     check python_replicates_a_counter
+    check git_url_locks
 fi
 echo "1..$count"
 exit $((failed > 0))

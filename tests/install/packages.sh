@@ -122,6 +122,12 @@ python_package() {
     "$source/tests/install/python_package.py" "$1$PYTHON"
 }
 
+python_has_its_library() {
+    dpkg-deb -f "$packages"/tenure_*.deb Depends | grep 'libtenure-client0 (>= ' &&
+        PYTHONPATH=$root$PYTHON LD_LIBRARY_PATH=$root/usr/lib \
+            python3 -B -c 'import tenure; tenure.Client().close()'
+}
+
 leave_bytecode() { # as a program of root does
     python3 -I -m compileall -q "$root$PYTHON"
 }
@@ -172,6 +178,7 @@ removal_after_unpacking_keeps_settings() {
 
 check install installs
 check have_the_python_package python_package "$root"
+check give_python_its_library python_has_its_library
 check have_the_manual has_the_manual
 check have_commented_settings has_commented_settings
 check run_the_first_example example_runs

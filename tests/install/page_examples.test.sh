@@ -7,6 +7,7 @@ set -u
 . "${TN_SOURCE_DIR:?}/tests/install/page_examples.sh"
 cd "${TMPDIR:?}" || exit 1
 export PATH=${TN_BUILD_DIR:?}/bin:$PATH:/usr/sbin:/sbin PYTHONPATH=$TN_SOURCE_DIR/python
+export LD_LIBRARY_PATH=$TN_BUILD_DIR/python
 count=0
 failed=0
 

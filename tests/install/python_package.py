@@ -11,8 +11,8 @@ from repository import SOURCE, run
 IMPORTS = """import sys
 sys.path.insert(0, sys.argv[1])
 import tenure
-assert "ctypes" not in sys.modules, "import tenure can load a C library"
 import tenure.node, tenure.sim
+assert "libtenure" not in open("/proc/self/maps").read(), "an import has loaded a C library"
 """
 
 

@@ -50,6 +50,7 @@ static_programs_run_the_readme() {
 
 static_archive_has_what_the_manual_needs() {
     has_the_named_files /usr/local "$binary" && ls "$binary/share/man/man8/tenured.8" &&
+        test ! -e "$binary/share/tenure/python" &&
         grep '^ExecStart=/usr/local/bin/tenured ' "$binary/lib/systemd/system/tenured.service"
 }
 

@@ -4,6 +4,8 @@ import shutil
 import subprocess
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
+FOR_PIP = ["pyproject.toml", "setup.py", "README.md", "LICENSE", "python", "CMakeLists.txt",
+           "include", "packaging", "src"]
 
 
 def run(*words, **more):

@@ -5,7 +5,7 @@ Usage: wheel.test.py [WHEEL]. Without WHEEL, tools/wheel.sh makes one from the b
 """
 # packages: wheel
 # build: plain
-# needs: tenure_shared tenure_sim_shared
+# needs: tenure_client_shared tenure_shared tenure_sim_shared
 import os
 import pathlib
 import re
@@ -26,6 +26,7 @@ NODE = """import tempfile, tenure.node
 with tenure.node.Node(name="a", lease="300ms", data_dir=tempfile.mkdtemp(dir=".")) as node:
     with node.lead("job"):
         pass
+tenure.Client().close()
 print("leads")
 """
 # Prints the copies of libuv. A bundled one with the soname libuv.so.1 would remain the only one.
@@ -33,6 +34,14 @@ SECOND_LIBUV = """import ctypes
 ctypes.CDLL("libuv.so.1")
 print(*sorted({line.split("/")[-1].split(".")[0] for line in open("/proc/self/maps")
                if "libuv" in line}))
+"""
+# Loads the library that its argument names, and prints the files in the process.
+LOADER = """#include <dlfcn.h>
+#include <stdlib.h>
+int main(int argc, char **argv)
+{
+    return argc != 2 || !dlopen(argv[1], RTLD_NOW) || system("cat /proc/$PPID/maps") != 0;
+}
 """
 
 
@@ -63,19 +72,33 @@ def check_files(site):
     suite.check("it_has_the_package_with_its_types_and_nothing_of_0.8.0", not wrong, wrong)
 
 
+def check_own_openssl(site):
+    """conda's Python has a newer OpenSSL on its run path, without which `import ssl` fails."""
+    own = SCRATCH / "own"
+    own.mkdir()
+    shutil.copy(run(["cc", "-print-file-name=libssl.so.3"], SCRATCH).strip(), own)
+    (own / "loader.c").write_text(LOADER)
+    said = run(["cc", "loader.c", "-o", "loader", f"-Wl,--disable-new-dtags,-rpath,{own}"], own)
+    said += run([own / "loader", site / "tenure.libs/tenure-libtenure-client.so.0"], own)
+    suite.check("an_interpreters_own_openssl_comes_first", f"{own}/libssl.so.3" in said, said)
+
+
 def check_other_libraries(site):
     said = python(NODE + SECOND_LIBUV)
     suite.check("another_libuv_stays_apart", said == "leads\nlibuv tenure-libuv\n", said)
 
-    # Another libtenure, in which each function that the real one exports aborts.
-    symbols = re.findall(r"tn_\w+", (cluster.SOURCE / "packaging/libtenure.map").read_text())
-    (SCRATCH / "other.c").write_text(
-        "".join(f"void {name}(void) {{ __builtin_trap(); }}\n" for name in set(symbols)))
-    said = run(["cc", "-shared", "-fPIC", "-Wl,-soname,libtenure.so.0", "-o", "libtenure.so.0",
-                "other.c"], SCRATCH)
-    assert said == "", said
+    # Other libraries of tenure, in which each function that the real one exports aborts.
+    others = []
+    for name in ("libtenure", "libtenure-client"):
+        symbols = re.findall(r"tn_\w+", (cluster.SOURCE / f"packaging/{name}.map").read_text())
+        (SCRATCH / "other.c").write_text(
+            "".join(f"void {symbol}(void) {{ __builtin_trap(); }}\n" for symbol in set(symbols)))
+        others.append(f"{SCRATCH}/{name}.so.0")
+        said = run(["cc", "-shared", "-fPIC", f"-Wl,-soname,{name}.so.0", "-o", others[-1],
+                    "other.c"], SCRATCH)
+        assert said == "", said
     for name, variables in (("on_the_path", {"LD_LIBRARY_PATH": str(SCRATCH)}),
-                            ("in_the_process", {"LD_PRELOAD": str(SCRATCH / "libtenure.so.0")})):
+                            ("in_the_process", {"LD_PRELOAD": " ".join(others)})):
         said = python(NODE, **variables)
         suite.check(f"another_libtenure_{name}_is_not_used", said == "leads\n", said)
 
@@ -104,6 +127,7 @@ def main():
         return
     check_files(site)
     check_use([VENV / "bin/python"], SCRATCH)
+    check_own_openssl(site)
     check_other_libraries(site)
     said = run([*PIP, "uninstall", "-y", "tenure"], SCRATCH)
     left = list(site.rglob("*tenure*"))

@@ -18,6 +18,18 @@ SIMULATION = """import dictionary, tenure.sim
 tenure.sim.run(lambda directory: dictionary.Dictionary(),
                lambda random: b"%d=x" % random.randrange(9), seeds=1, values=20)
 print("simulated")"""
+# The node is also the server of the client, so both libraries work in one process.
+LOCK = """import sys, tempfile, tenure, tenure.node
+def libraries():
+    lines = open("/proc/self/maps").read().splitlines()
+    return sorted({line.split("/")[-1] for line in lines if "libtenure" in line})
+client = tenure.Client(sys.argv[1], timeout=200)
+print(*libraries())
+with tenure.node.Node(name="a", lease="3s", listen_client=sys.argv[1],
+                      data_dir=tempfile.mkdtemp(dir=".")):
+    with client.lock("job", wait=200) as lock:
+        print(lock.token > 0, *libraries())
+    client.close()"""
 suite = tap.Suite()
 
 
@@ -58,6 +70,10 @@ def check_dictionary(python, folder):
 
 def check_use(python, folder):
     """`folder` must be the working directory of `python`."""
+    said = run([*python, "-c", LOCK, f"127.0.0.1:{cluster.free_ports(1)[0]}"], folder)
+    client, node = "tenure-libtenure-client.so.0", "tenure-libtenure.so.0"
+    suite.check("the_client_loads_no_server_and_locks_beside_a_node",
+                said == f"{client}\nTrue {client} {node}\n", said)
     (folder / "dictionary.py").write_text(DICTIONARY.read_text())
     said = run([*python, "-c", SIMULATION], folder)
     if suite.check("the_simulator_runs", said == "simulated\n", said):

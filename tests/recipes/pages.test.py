@@ -34,6 +34,7 @@ BLOCKS_WITHOUT_RECIPE = {
     "guides/python.md": ["except tenure.LockTaken", "tenure.aio",  # python_guide.test.py
                          "def run_once_per_period"],  # key_ttl.test.py
     "guides/state_machine.md": ["int main(", "for i in a b c"],  # tests/install
+    "start/install.md": ["apt install gcc"],  # tests/install/fresh.sh
     "guides/three_machines.md": ["make install", "make deb"],  # tests/install
 }
 TITLES_WITHOUT_RECIPE = {
@@ -92,6 +93,7 @@ TITLES_WITHOUT_RECIPE = {
     "guides/restart.md": ['"Written by a later version"'],  # cluster/daemon/later_version.test.py
     "start/install.md": [  # tests/install
         "The Debian package", "The static programs", "The wheel for Python", "Build only one form",
+        "Python without the wheel",
     ],
     "recovery.md": ["Never delete a data directory during an outage"],  # no procedure
     "reference/configuration.md": [

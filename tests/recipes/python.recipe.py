@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """The examples of the guides for Python run as printed on the hosts db1, db2 and db3.
 
-pip installs the package on each host from a git URL, without an index. The library is in
-/usr/local/lib. The programs run in the hosts' homes, where no source of tenure is.
+pip builds the package on db1 from a git URL, without an index, and the other hosts get a copy. The
+member's libraries are in /usr/local/lib. The programs run in the hosts' homes, where no source of
+tenure is.
 """
 import pathlib
 import shutil
@@ -13,7 +14,7 @@ from pages import page, replaced
 from world import HERE, PATIENCE, cluster, hosts, tap
 
 sys.path.append(str(HERE.parent / "install"))
-from repository import publish  # noqa: E402
+from repository import FOR_PIP, publish  # noqa: E402
 
 DURABLE = page("guides/python.md#durable-locks-read-write-locks-and-semaphores")
 FILES = page("guides/python_files.md")
@@ -21,6 +22,7 @@ MEMBER = page("guides/python_member.md")
 PYTHON = page("guides/python.md")
 INTERPRETER = "/usr/bin/python3"  # the interpreter that sees Debian's packages
 PEERS = "a=db1:2380,b=db2:2380,c=db3:2380"
+BUILD_SECONDS = 600  # pip compiles the client library
 # Replaces the first example's print(), so that all hosts write to one file.
 STORAGE = """import socket, time
 def print(_part, part, _token, token):
@@ -52,18 +54,21 @@ def outputs(machines):
 
 
 def pip_installs_the_package(machines, scratch):
-    url = publish(scratch / "tenure", ["pyproject.toml", "README.md", "LICENSE", "python"])
+    url = publish(scratch / "tenure", FOR_PIP)
     line = replaced(PYTHON.inline("pip install git+URL"), "URL", url)
     for host in machines:
         host.path("/usr/local/lib").unlink(missing_ok=True)  # a link to the real machine's folder
         host.path("/usr/local/lib").mkdir()
         for library in ("libtenure.so.0", "libtenure-sim.so.0"):
             shutil.copy(cluster.BUILD / "lib" / library, host.path("/usr/local/lib"))
-        status, out, err = host.shell(
-            f"{INTERPRETER} -m {line} --isolated --no-index --no-build-isolation --no-cache-dir "
-            "--break-system-packages", seconds=PATIENCE)
-        if status != 0 or not list(host.path("/usr/local/lib").glob("python3*/*/tenure")):
-            return f"{host.name}: {out}{err}"
+    status, out, err = machines[0].shell(
+        f"{INTERPRETER} -m {line} --isolated --no-index --no-build-isolation --no-cache-dir "
+        "--break-system-packages", seconds=BUILD_SECONDS)
+    installed = machines[0].path("/usr/local/lib")
+    if status != 0 or not list(installed.glob("python3*/*/tenure")):
+        return f"status {status}: {out}{err}"
+    for host in machines[1:]:
+        shutil.copytree(installed, host.path("/usr/local/lib"), dirs_exist_ok=True)
     return ""
 
 

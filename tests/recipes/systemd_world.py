@@ -28,14 +28,14 @@ class SystemdWorld(World):
 
     def __init__(self):
         super().__init__()
-        self.package = systemd.share(systemd.package_of(cluster.BUILD))
+        self.packages = systemd.packages_of(cluster.BUILD)
 
     def furnish(self, host):
         host.write("/usr/local/bin/scp", SCP, 0o755)
         self.install_tenure(host)
 
     def install_tenure(self, host):
-        self.sh(host, f"dpkg -i {self.package}")
+        self.sh(host, f"dpkg -i {self.packages}")
 
     def attempt(self, host, script, **variables):
         return super().attempt(host, self.adapt(script), **variables)

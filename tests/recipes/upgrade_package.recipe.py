@@ -19,13 +19,13 @@ ALONE_SECONDS = 10  # a founder asks the addresses of its --join several times i
 class PackageWorld(UpgradeWorld):
     def __init__(self):
         super().__init__()
-        self.old_package = systemd.share(systemd.package_of(old_build()))
+        self.old_packages = systemd.packages_of(old_build())
 
     def install_old(self, host):
-        self.sh(host, f"dpkg -i {self.old_package}")
+        self.sh(host, f"dpkg -i {self.old_packages}")
 
     def install_new(self, host):
-        self.sh(host, f"apt install {self.package}")
+        self.sh(host, f"apt install {self.packages}")
 
     def try_to_found(self, host):
         """Starts a founder whose --join names the running members."""

@@ -8,31 +8,21 @@ import pathlib
 import re
 import sys
 import tempfile
-import unittest.mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "house"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 import cluster  # noqa: E402
 import logins  # noqa: E402
 import tap  # noqa: E402
+from balancer import Balancer  # noqa: E402
 from cluster import TENURE, run, wait_for  # noqa: E402
 from logins import Caller, b64  # noqa: E402
 from python_uses import Call, tenure  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="lock-rights-"))
 LONG = {"wait_ms": 60000, "ttl_ms": 600000}
-PUT_HEADER = http.client.HTTPConnection.putheader
 suite = tap.Suite()
 threads = concurrent.futures.ThreadPoolExecutor()
-
-
-def send_foreign_host(connection: http.client.HTTPConnection, name: str, value: str) -> None:
-    PUT_HEADER(connection, name, "proxy.example" if name == "Host" else value)
-
-
-def send_as_page(connection: http.client.HTTPConnection, name: str, value: str) -> None:
-    if name != "Sec-Tenure-Client":
-        send_foreign_host(connection, name, value)
 
 
 def post(caller: Caller, path: str, **body: object) -> tuple[int, dict]:
@@ -131,17 +121,24 @@ def clients(members: cluster.Cluster) -> None:
         suite.check(f"the tool as {user}", (status == 0) == (code is None) and text in err, err)
         failure = Call(lock, user).failure()
         suite.check(f"Python as {user}", getattr(failure, "code", failure) == code, repr(failure))
+    client = tenure.Client(members.endpoints, user="ann", password="wrong")
+    for take_lock in (client.lock, client.durable_lock, client.lead):
+        failure = Call(take_lock("k-client", wait=30).acquire).failure()
+        suite.check(f"{take_lock.__name__}() with a wrong password",
+                    getattr(failure, "code", None) == "unauthorized", (failure, vars(failure)))
 
 
 def a_denied_status_is_not_taken_for_etcd(members: cluster.Cluster) -> None:
     """A member refuses a GET with a foreign Host, if a web page may have sent it."""
-    client = tenure.Client(members.endpoints, user="ann", password=logins.PASSWORD)
-    with unittest.mock.patch("http.client.HTTPConnection.putheader", send_foreign_host):
-        with client.durable_lock("k-named", wait=30) as lock:
-            suite.check("a durable lock works under any name of the member", lock.held())
-    with unittest.mock.patch("http.client.HTTPConnection.putheader", send_as_page):
-        client = tenure.Client(members.endpoints, user="ann", password=logins.PASSWORD)
-        failure = Call(client.durable_lock("k-proxied", wait=30).acquire).failure()
+    def client(replaces: dict[bytes, bytes]) -> tenure.Client:
+        proxy = Balancer(members.client_ports, replaces=replaces)
+        return tenure.Client(proxy.endpoint, user="ann", password=logins.PASSWORD)
+
+    foreign_host = {b"Host: 127.0.0.1": b"Host: proxy.example"}
+    with client(foreign_host).durable_lock("k-named", wait=30) as lock:
+        suite.check("a durable lock works under any name of the member", lock.held())
+    page = client(foreign_host | {b"Sec-Tenure-Client:": b"X-Other:"})
+    failure = Call(page.durable_lock("k-proxied", wait=30).acquire).failure()
     suite.check("a durable lock fails if the member denies its status",
                 getattr(failure, "code", None) == "forbidden", repr(failure))
 

@@ -26,7 +26,7 @@ import tap  # noqa: E402
 from cluster import BUILD, PATIENCE, TENURE, TENURED, wait_for  # noqa: E402
 from gateway import Answer  # noqa: E402
 from pages import page  # noqa: E402
-from python_store import Proxy, encoded, is_write  # noqa: E402
+from python_store import Proxy, encoded, is_write, post  # noqa: E402
 from python_uses import tenure  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="key-ttl-"))
@@ -37,6 +37,8 @@ suite, reporting = tap.Suite(), threading.Lock()
 
 
 class Server:
+    login = None  # for post()
+
     def __init__(self, program):
         self.name = pathlib.Path(program).name
         self.endpoint, peer = (f"127.0.0.1:{port}" for port in cluster.free_ports(2))
@@ -55,7 +57,7 @@ class Server:
                            env=cluster.environment(TENURE_ENDPOINTS=self.endpoint))
 
     def post(self, path, **body):
-        return self.client._begin_call(None).request(f"/v3/{path}", body)
+        return post(self.endpoint, path, body, self.login)
 
     def leases(self):
         return {one["ID"] for one in self.post("lease/leases").get("leases", [])}
@@ -248,6 +250,7 @@ def rights_and_quotas(server):
                   "role grant app readwrite /app/ --prefix", "user grant ann app", "auth enable"):
         assert server.tool(*words.split())[0] == 0
     server.client = tenure.Client(server.endpoint, timeout=PATIENCE, user="root", password="pw")
+    server.login = {"name": "root", "password": "pw"}
     expect("the_right_to_the_key_is_enough", "done", "/app/")
     expect("a_denied_put_leaves_no_lease", "not_done", "/other/")
     if server.name == "tenured":

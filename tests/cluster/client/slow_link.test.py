@@ -213,7 +213,8 @@ def main():
     tenure.Client(plain.endpoints).put("long", VALUE, timeout=cluster.PATIENCE)
     tenure.Client(secure.endpoints, **FILES).put("long", VALUE[:24_000], timeout=cluster.PATIENCE)
     for endpoint in secure.endpoints.split(","):
-        assert wait_for(lambda one=endpoint: tenure.Client(one, **FILES).servers[0].is_healthy(1))
+        client = tenure.Client(endpoint, **FILES)
+        assert wait_for(lambda: not failure_of(client.who, "free"))
     children = {use: fork(use, plain) for use in (  # all at once, since they only wait
         python_gets_a_long_value, a_watch_of_asyncio_lists_it, python_puts_a_long_value,
         the_limit_of_the_call_ends_an_answer_and_no_other_endpoint_is_blamed,

@@ -130,7 +130,7 @@ class KilledTool(Tool):
 
 class Python:
     def __init__(self, members):
-        self.lock = tenure.Client(members.endpoint).lock("x")
+        self.lock = tenure.Client(members.endpoint).lock("x", wait=cluster.PATIENCE)
         self.lock.acquire()
         self.holds, self.release = self.lock.held, self.lock.release
 
@@ -164,19 +164,18 @@ def opens_a_new_session():
 
 
 def renews_a_late_grant_before_its_use():
-    """The grant arrives when almost all its time is over."""
-    grant = granted(6000, ttl_ms=60000, remaining_ms=54000)
-    server = FakeServer(lambda *_: (200, grant))
-    with tenure.Client(server.endpoint).lock("x") as lock:
-        return lock.remaining() > 6, server.calls
+    """The grant arrives when half of its time is over."""
+    server = FakeServer(lambda *_: [2, granted(LEASE_MS, ttl_ms=60000), cluster.PATIENCE])
+    with tenure.Client(server.endpoint).lock("x", wait=cluster.PATIENCE) as lock:
+        return lock.remaining() > LEASE_MS / 1000, server.calls
 
 
 def adopts_after(renewal):
     """The outcome of each adoption stays unknown, so only a release with the name can end it."""
     grant = granted(LEASE_MS, adoptable=True)
-    server = FakeServer(lambda _, body: (503, {}) if "adopt" in body else (200, grant),
+    server = FakeServer(lambda _, body: (503, {}) if "adopt" in body else [grant, cluster.PATIENCE],
                         renew=lambda _: renewal)
-    lock = tenure.Client(server.endpoint).lock("x")
+    lock = tenure.Client(server.endpoint).lock("x", wait=cluster.PATIENCE)
     lock.acquire()
     wait_for(lambda: server.count("/v1/release"))
     acquire, release = server.bodies("/v1/acquire")[-1], server.bodies("/v1/release")[0]

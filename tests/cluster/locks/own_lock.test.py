@@ -63,7 +63,8 @@ def python_warnings():
             ("longer_ttl", client.lock("a", ttl=11), "durable_lock()", 1),
             ("longer_ttl_again", client.lock("b", ttl=11), "durable_lock()", 0)):
         log.flush()
-        with lock:
+        with lock:  # the package's thread may be the one that logs
+            cluster.wait_for(lambda: len(log.buffer) >= count)
             said = [record.getMessage() for record in log.buffer]
         suite.check(f"python: {name}", sum(words in line for line in said) == count, said)
 

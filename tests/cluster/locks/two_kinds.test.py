@@ -18,7 +18,6 @@ import sys
 import tempfile
 import threading
 import time
-import unittest.mock
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE.parent / "support"), str(HERE.parents[1] / "house")]
@@ -34,6 +33,7 @@ from python_uses import Call, tenure  # noqa: E402
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="two-kinds-"))
 CONFLICT, UNANSWERED = "tokens can't be compared", "got no answer"
 QUERY = b"/v1/plain"
+CHECK_LABEL = "check of a durable lock"
 LEASE, LIMIT = 8, 5  # seconds. LIMIT: of the waits that must fail
 FLAGS = ["--election-timeout", "3000"]
 names = map("name-{}".format, itertools.count())
@@ -84,13 +84,12 @@ class Tool:
 
 
 class Warnings(logging.Handler):
-    """Those of the module, by the claim whose thread has logged them."""
+    """Those of all clients in this process."""
 
-    by_claim = {}
+    lines = []
 
     def emit(self, record):
-        claim = getattr(threading.current_thread()._target, "__self__", None)
-        self.by_claim[claim] = self.by_claim.get(claim, "") + record.getMessage() + "\n"
+        self.lines.append(record.getMessage() + "\n")
 
 
 class Python:
@@ -103,10 +102,13 @@ class Python:
                      client.durable_lock(name, wait=wait, ttl=120, **self.OPTIONS[kind], **options))
         self.claim = self.lock._new_claim()
         self.lock._new_claim = lambda: self.claim
+        self.first_line = len(Warnings.lines)
 
     @property
     def said(self):
-        return Warnings.by_claim.get(self.claim, "")
+        """The warnings about its name. The package's thread may log one after the call's end."""
+        return "".join(line for line in Warnings.lines[self.first_line:]
+                       if f'"{self.lock.name}"' in line)
 
     def take(self):
         """In a thread, so that the caller's later locks are not nested in this one."""
@@ -151,6 +153,8 @@ def expect(check, client, outcome, warning=None):
     """The client prints `warning` once, and no other one."""
     seen = client.take()
     client.release()
+    if warning is not None and isinstance(client, Python):
+        wait_for(lambda: warning in client.said)
     warnings = re.findall(f"{CONFLICT}|{UNANSWERED}", client.said)
     is_quiet = warning is not None or outcome != "held" or client.said == ""
     suite.check(f"{type(client).__name__}: {check}",
@@ -306,19 +310,13 @@ def a_plain_lock_finds_etcds_lock_among_much_data(members):
 
 
 def readers_check_at_once(members, client, count, hides):
-    """Without /v1/plain each check takes the plain lock. Python's readers get no proxy, because
-    they would starve its threads, which are in the same interpreter."""
-    def hidden(path, with_query=tenure._answers._with_query, **fields):
-        return with_query(path.upper() if path.encode() == hides else path, **fields)
-
+    """Without /v1/plain each check takes the plain lock."""
     name = next(names)
-    fronts = [Balancer([port], hides=hides).endpoint if client is Tool else f"127.0.0.1:{port}"
-              for port in members.client_ports]
+    fronts = [Balancer([port], hides=hides).endpoint for port in members.client_ports]
     readers = [client(fronts[i % 3], name, "reader", 0) for i in range(count)]
     outcomes = []
-    with unittest.mock.patch.object(tenure._other_kind, "_with_query", hidden):
-        for call in [Call(lambda r=reader: outcomes.append(r.take())) for reader in readers]:
-            call.failure()
+    for call in [Call(lambda r=reader: outcomes.append(r.take())) for reader in readers]:
+        call.failure()
     for reader in readers:
         reader.release()
     said = "".join(reader.said for reader in readers)
@@ -342,7 +340,7 @@ def a_long_check_is_no_holder(members, client):
         name = next(names)
         status, text = Caller(members.client_ports[0]).http(
             "POST", "/v1/acquire",
-            {"name": name, "label": tenure._other_kind._CHECK_LABEL, "ttl_ms": 1500})
+            {"name": name, "label": CHECK_LABEL, "ttl_ms": 1500})
         assert status == 200, text
         expect("a reader after a long check", client(members.endpoint(index), name, "reader", 0),
                "held")
@@ -549,7 +547,7 @@ def permissions():
             with holding(Tool(at, "k", "plain", user=ann)):
                 expect(f"a {kind} finds a plain holder", client(at, "k", kind, 0, user=durable),
                        "taken", CONFLICT)
-    check = {"name": "k", "label": "check of a durable lock", "ttl_ms": 200, "wait_ms": 10000}
+    check = {"name": "k", "label": CHECK_LABEL, "ttl_ms": 200, "wait_ms": 10000}
     seen = [root.log_in(user).http("POST", "/v1/acquire", check | more)[0] for user, more in (
         ("durable", {}), ("durable", {"ttl_ms": 9000}), ("durable", {"label": "job"}), ("bob", {}))]
     suite.check("a durable user gets only the plain lock of a check", seen == [200, 403, 403, 403],
@@ -568,21 +566,25 @@ def a_denied_check_fails(port, status, kind, name, user):
         def serve(self):
             body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
             if re.match("/v1/(durable|plain)", self.path) or b"check of a" in body:
-                code, text = status, b"no"
-            else:
-                with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port)) as member:
-                    member.request(self.command, self.path, body, dict(self.headers))
-                    answer = member.getresponse()
-                    code, text = answer.status, answer.read()
+                self.answer(status, [b"no"])
+                return
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port)) as member:
+                member.request(self.command, self.path, body, dict(self.headers))
+                answer = member.getresponse()
+                self.answer(answer.status, iter(answer.read1, b""))
+
+        def answer(self, code, parts):
+            """Each part goes on at once, because a session is a stream."""
             self.send_response(code)
-            self.send_header("Content-Length", str(len(text)))
+            self.send_header("Transfer-Encoding", "chunked")
             self.end_headers()
-            self.wfile.write(text)
+            for part in itertools.chain(parts, [b""]):
+                self.wfile.write(b"%x\r\n%s\r\n" % (len(part), part))
 
         do_GET = do_POST = serve
 
         def handle(self):
-            with contextlib.suppress(ConnectionError):  # a client may leave at any time
+            with contextlib.suppress(ConnectionError, http.client.IncompleteRead):  # at any time
                 super().handle()
 
         def log_message(self, *_):

@@ -7,13 +7,11 @@ if one of them has warned that its check got no answer. Each kind must work in e
 time."""
 # timeout: 600
 import collections
-import logging
 import os
 import pathlib
 import random
 import sys
 import tempfile
-import threading
 import time
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -21,7 +19,7 @@ sys.path[:0] = [str(HERE.parent / "support"), str(HERE.parents[1] / "house")]
 import cluster  # noqa: E402
 import tap  # noqa: E402
 from cluster import TENURE, now, run  # noqa: E402
-from python_uses import Call, tenure  # noqa: E402
+from python_uses import Call, program  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="two-kinds-fight-"))
 DURATION = float(os.environ.get("DURATION") or 300)
@@ -29,20 +27,23 @@ NAME, UNANSWERED = "schema", "got no answer"
 FLAGS = {"plain": [], "writer": ["--durable", "--ttl", "3s"], "reader": ["--shared", "--ttl", "3s"]}
 STEPS, STEP_SECONDS = 4, 0.03
 WORK = f"for _ in $(seq {STEPS}); do read -r t _ </proc/uptime; echo $t; sleep {STEP_SECONDS}; done"
+PYTHON_WORK = f"""import sys, time, tenure
+client, kind = tenure.Client(sys.argv[1]), sys.argv[2]
+try:
+    with (client.lock({NAME!r}, wait=10) if kind == "plain" else
+          client.durable_lock({NAME!r}, wait=10, ttl=3, shared=kind == "reader")) as lock:
+        for _ in range({STEPS}):
+            moment = int(time.clock_gettime(time.CLOCK_BOOTTIME) * 100)
+            lock.check()
+            print(moment)
+            time.sleep({STEP_SECONDS})
+except tenure.Error:
+    pass  # the wait is over, or the lock is lost
+"""
 suite = tap.Suite()
 
 # The times are those of /proc/uptime: CLOCK_BOOTTIME, rounded down to hundredths of a second.
 Work = collections.namedtuple("Work", "begin end client kind is_unchecked")
-
-
-class Unanswered(logging.Handler):
-    """The records of the claims whose check got no answer."""
-
-    records = set()
-
-    def emit(self, record):
-        if UNANSWERED in record.getMessage():
-            self.records.add(threading.current_thread()._target.__self__.record)
 
 
 def tool(endpoints, kind):
@@ -52,19 +53,10 @@ def tool(endpoints, kind):
 
 
 def python(endpoints, kind):
-    client, times = tenure.Client(endpoints), []
-    lock = (client.lock(NAME, wait=10) if kind == "plain" else
-            client.durable_lock(NAME, wait=10, ttl=3, shared=kind == "reader"))
-    try:
-        with lock:
-            for _ in range(STEPS):
-                moment = int(now() * 100)
-                lock.check()
-                times.append(moment)
-                time.sleep(STEP_SECONDS)
-    except tenure.Error:
-        pass  # the wait is over, or the lock is lost
-    return times, bool(times) and lock._latest.record in Unanswered.records
+    """In a process of its own, because a warning does not name its client."""
+    status, out, err = program(PYTHON_WORK, endpoints, kind)
+    assert status == 0, err
+    return list(map(int, out.split())), UNANSWERED in err
 
 
 def compete(members, client, kind, end, works):
@@ -108,7 +100,6 @@ def is_allowed(one, other):
 
 
 def main():
-    logging.getLogger("tenure").addHandler(Unanswered())
     members = cluster.Cluster(3, lease="2s", scratch=SCRATCH).start_all().wait_ready()
     works, begun = [], now()
     clients = [(client, kind) for client in (tool, python) for kind in FLAGS]

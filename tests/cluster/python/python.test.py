@@ -115,8 +115,10 @@ def late_answers():
     with tenure.Client(fake.endpoint).lock("x") as lock:
         suite.check("a_grant_that_came_too_late_is_not_used",
                     fake.count("/v1/acquire") == 2 and lock.held(), fake.calls)
+    steps = [path for path, _ in fake.calls if path in ("/v1/acquire", "/v1/release")]
     ids = {body["request_id"] for body in fake.bodies("/v1/acquire")}
-    suite.check("the_repeated_request_has_the_same_id", len(ids) == 1, ids)
+    suite.check("it_is_released_and_its_request_id_is_not_used_again",
+                steps == ["/v1/acquire", "/v1/release"] * 2 and len(ids) == 2, fake.calls)
     fake.stop()
 
 
@@ -140,8 +142,7 @@ def secure():
                           ("the_system_s_authorities_do_not_count", {})):
         client = tenure.Client(one.endpoint(0), **options, **identity)
         error = failure_of(client.lock("tls", wait=0).acquire)
-        suite.check(f"{name}: refused", error is not None and "CERTIFICATE" in str(error),
-                    repr(error))
+        suite.check(f"{name}: refused", "is not accepted" in str(error), repr(error))
     client = tenure.Client(one.endpoint(0), ca=file["ca.pem"], **identity)
     for name, change in (("does_not_match", lambda key: os.replace(SCRATCH / "stranger.key", key)),
                          ("is_missing", os.remove)):

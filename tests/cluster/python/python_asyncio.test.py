@@ -18,6 +18,7 @@ import gateway  # noqa: E402
 import python_uses  # noqa: E402
 import tap  # noqa: E402
 from cluster import PATIENCE, wait_for  # noqa: E402
+from python_store import library_is_idle, library_threads  # noqa: E402
 from python_uses import fork, status_of, tenure  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-asyncio-"))
@@ -63,11 +64,6 @@ async def failure_of(awaitable):
     except BaseException as error:
         return error
     return None
-
-
-def busy_threads():
-    return (sum(isinstance(thread, tenure._threads._Thread) for thread in threading.enumerate()) -
-            tenure._workers._workers()._idle)
 
 
 @in_a_loop
@@ -136,7 +132,7 @@ async def a_cancelled_call_sends_nothing_more(name, endpoints):
         await until(lambda: any(request.path == held for request in proxy.requests))
         task.cancel()
         assert type(await failure_of(task)) is asyncio.CancelledError
-        assert wait_for(lambda: busy_threads() == 0, PATIENCE / 2), held
+        assert wait_for(library_is_idle, PATIENCE / 2), held
         proxy.resumed.set()
         assert proxy.requests[-1].path == held
     assert await tenure.aio.Client(endpoints).get(name) is None
@@ -161,9 +157,9 @@ async def cancelled_calls_leave_a_silent_server(name, endpoints):
 async def a_burst_of_calls_takes_few_threads(name, endpoints):
     client, began = tenure.aio.Client(endpoints, timeout=PATIENCE), tenure.now()
     assert await asyncio.gather(*(client.get(name) for _ in range(2000))) == [None] * 2000
-    workers = tenure._workers
-    later = (tenure.now() - began) / workers._GROWTH_SECONDS
-    assert threading.active_count() <= 2 + workers._PROMPT_THREADS + later
+    later = (tenure.now() - began) * 100  # the library adds so many in a second
+    assert 0 < library_threads().count("tn-call") <= 1 + 64 + later
+    assert threading.active_count() == 2
 
 
 @in_a_loop

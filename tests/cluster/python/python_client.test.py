@@ -1,18 +1,18 @@
 #!/usr/bin/env python3
 """The Python client with threads, tasks, signals, fork() and the end of the interpreter."""
 import asyncio
-import http.client
 import json
 import os
 import pathlib
 import pickle
+import re
 import signal
 import sys
 import tempfile
 import threading
 import time
+import types
 import unittest
-import unittest.mock
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
@@ -21,6 +21,7 @@ import cluster  # noqa: E402
 import python_lock_uses  # noqa: E402
 import python_uses  # noqa: E402
 import tap  # noqa: E402
+from balancer import Balancer  # noqa: E402
 from cluster import wait_for  # noqa: E402
 from fake_server import FakeServer, granted  # noqa: E402
 from python_uses import Call, failure_of, fork, program, status_of, tenure  # noqa: E402
@@ -44,17 +45,15 @@ class Locks:
 
 
 class Answers(FakeServer):
-    """Its answer to each acquire is answer(body): a status and an object."""
+    """Its answer to each acquire is answer(body): a status and an object. A grant becomes the line
+    of a session, which stays open."""
 
     def __init__(self, answer):
-        super().__init__(lambda _number, body: answer(body))
+        def session(_number, body):
+            status, line = answer(body)
+            return [line, cluster.PATIENCE] if status == 200 else (status, line)
 
-    def handler(self):
-        class Handler(super().handler()):
-            def stream(self, answer):
-                self.answer(*answer)
-
-        return Handler
+        super().__init__(session)
 
 
 def a_child_does_not_keep_the_wait_of_a_dead_parent(name, kind):
@@ -111,12 +110,21 @@ def a_grant_on_its_way_is_given_back(name, _kind):
 
 
 def only_held_is_reported_as_held(name, _kind):
-    for status, code in ((503, "of_a_later_version"), (409, "of_a_later_version"),
-                         (503, "no_quorum"), (504, "timeout")):
+    """An unknown error counts as the answer of a proxy."""
+    for status, word, code in ((503, "of_a_later_version", "busy"), (502, "", "busy"),
+                               (409, "of_a_later_version", "unreachable"),
+                               (503, "no_quorum", "no_quorum"), (504, "timeout", "timeout")):
         for wait in (0, 0.01):
-            fake = Answers(lambda body: (status, {"error": code, "message": "no"}))
+            fake = Answers(lambda body: (status, {"error": word, "message": "no"}))
             error = failure_of(tenure.Client(fake.endpoint).lock(name, wait=wait).acquire)
-            assert type(error) is tenure.Error and error.code == code, (code, wait, error)
+            assert type(error) is tenure.Error and error.code == code, (status, wait, vars(error))
+
+
+def a_wait_without_any_server_is_unreachable(name, _kind):
+    client = tenure.Client(f"127.0.0.1:{cluster.free_ports(1)[0]}")
+    for take in (client.lock, client.lead, client.durable_lock):
+        for wait in (0, 0.01):
+            assert failure_of(take(name, wait=wait).acquire).code == "unreachable", (take, wait)
 
 
 def an_unknown_503_leads_to_the_next_server(name, kind):
@@ -126,10 +134,11 @@ def an_unknown_503_leads_to_the_next_server(name, kind):
 
 
 def a_wait_too_short_for_a_vote_gets_a_free_lock(name, _kind):
-    fake = Answers(lambda body: (504, {"error": "timeout", "message": ""}) if body["wait_ms"] else
-                   (409, {"error": "held"}) if fake.count("/v1/acquire") == 1 else
-                   (200, granted()))
-    with tenure.Client(fake.endpoint).lock(name, wait=0.001):
+    def answer(body):
+        time.sleep(body["wait_ms"] / 1000)
+        return (504, {"error": "timeout", "message": ""}) if body["wait_ms"] else (200, granted())
+
+    with tenure.Client(Answers(answer).endpoint).lock(name, wait=0.2):
         pass
 
 
@@ -147,13 +156,9 @@ def on_lost_may_be_a_coroutine_function(name, _kind):
     assert isinstance(failure_of(asyncio.run, main()), tenure.LockLost)
 
 
-def a_long_step_makes_the_renewal_early(name, _kind):
-    """The usual renewal would come only after 20 s, and check(39) would fail until then."""
+def a_step_longer_than_the_lock_is_refused_and_keeps_it(name, _kind):
     fake = Answers(lambda body: (200, granted(valid_ms=40000)))
     with tenure.Client(fake.endpoint).lock(name) as lock:
-        lock.held(39)
-        assert wait_for(lambda: lock.remaining() > 40 or lock.remaining() < 21)
-        assert fake.count("/v1/renew") > 0
         assert "held for only" in str(failure_of(lock.check, 600)) and lock.held()
 
 
@@ -163,16 +168,6 @@ def the_first_step_may_take_half_of_the_lease_time(name, _kind):
     with tenure.Client(fake.endpoint).lock(name) as lock:
         time.sleep(3.5)
         lock.check(10)
-
-
-def a_wait_works_behind_a_proxy_that_buffers_streams(name, _kind):
-    def answer(body):
-        if body.get("session"):
-            threading.Event().wait()
-        return (200, granted()) if body["wait_ms"] else (409, {"error": "held", "message": "no"})
-
-    with tenure.Client(Answers(answer).endpoint).lock(name):
-        pass
 
 
 def acquire_returns_true(name, kind):
@@ -233,6 +228,7 @@ def the_variables_of_the_tool_are_read(name, _kind):
 
     for user, options, password in (("ann:a:b", {}, "a:b"), ("ann", {}, "in file"),
                                     ("ann:a", {"password": "given"}, "given")):
+        fake.refusals = iter([(401, {"error": "unauthorized", "message": "log in"})])
         with client_with(options, TENURE_USER=user,
                          TENURE_PASSWORD_FILE=f"{SCRATCH}/password").lock(name):
             assert fake.bodies("/v3/auth/authenticate")[-1] == {"name": "ann", "password": password}
@@ -242,7 +238,7 @@ def the_variables_of_the_tool_are_read(name, _kind):
         with unittest.TestCase().assertRaisesRegex(ValueError, variable):
             client_with({}, **{variable: "5"})
     for endpoint in ("127.0.0.1:x", "127.0.0.1:65536", "[::1:7"):
-        with unittest.TestCase().assertRaisesRegex(ValueError, "is not an endpoint"):
+        with unittest.TestCase().assertRaisesRegex(ValueError, "write HOST:PORT"):
             client_with({}, TENURE_ENDPOINTS=endpoint)
 
 
@@ -279,15 +275,25 @@ def wrong_types_get_advice(name, kind):
 
 def a_steady_client_needs_as_few_requests_as_the_c_client(name, kind):
     """On a busy machine some locks probe again or renew, so the least count is compared."""
-    client = tenure.Client(f"{kind.endpoint},{kind.endpoint}")
-    connection = http.client.HTTPConnection
+    requests = []
+
+    class Counter(Balancer):
+        def carry(self, source, target):
+            def recv(size):
+                data = source.recv(size)
+                requests.extend(re.findall(rb" HTTP/1.1\r\n", data))
+                return data
+
+            super().carry(types.SimpleNamespace(recv=recv), target)
+
+    endpoint = Counter([int(kind.endpoint.rpartition(":")[2])]).endpoint
+    client = tenure.Client(f"{endpoint},{kind.endpoint}")
 
     def count_requests(lock):
-        with unittest.mock.patch.object(connection, "putrequest", autospec=True,
-                                        side_effect=connection.putrequest) as request:
-            with lock(name):
-                pass
-        return request.call_count
+        requests.clear()
+        with lock(name):
+            pass
+        return len(requests)
 
     counts = [min(count_requests(lock) for _ in range(20))
               for lock in (client.lock, client.durable_lock)]
@@ -311,9 +317,9 @@ def main():
         a_grant_on_its_way_is_given_back, only_held_is_reported_as_held,
         an_unknown_503_leads_to_the_next_server, a_wait_too_short_for_a_vote_gets_a_free_lock,
         a_loss_reports_the_refusal_and_not_a_later_timeout,
-        a_wait_works_behind_a_proxy_that_buffers_streams,
+        a_wait_without_any_server_is_unreachable,
         the_first_step_may_take_half_of_the_lease_time, the_variables_of_the_tool_are_read,
-        on_lost_may_be_a_coroutine_function, a_long_step_makes_the_renewal_early],
+        on_lost_may_be_a_coroutine_function, a_step_longer_than_the_lock_is_refused_and_keeps_it],
         "fake server", Locks(server.endpoints))
 
 

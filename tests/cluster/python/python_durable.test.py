@@ -2,6 +2,7 @@
 """Durable locks and logins of the Python client, at tenured and at etcd."""
 # packages: etcd
 import base64
+import concurrent.futures
 import contextlib
 import http.client
 import json
@@ -24,6 +25,7 @@ from python_uses import Call, failure_of, fork, program, status_of, tenure  # no
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-durable-"))
 SHARED, TWO, WRITER = {"shared": True}, {"limit": 2}, {}
+WATCHERS_MAX = 1000  # as in src/client/locks/exchange_durable.c
 suite = tap.Suite()
 
 
@@ -143,10 +145,14 @@ def a_reader_waits_for_each_earlier_writer(name, store):
 
 def a_large_limit_is_kept(name, store):
     """Its waiter watches the whole queue."""
-    limit = tenure._durable._WATCHED_MAX + 1
-    for lease in range(1, limit + 1):
+    limit = WATCHERS_MAX + 1
+
+    def hold(lease):
         store.post("lease/grant", ID=lease, TTL=600)
         store.post("kv/put", key=encoded(f"{name}/limit{limit}-{lease:x}"), lease=lease)
+
+    with concurrent.futures.ThreadPoolExecutor(16) as pool:
+        list(pool.map(hold, range(1, limit + 1)))
     call = Call(store.lock(name, limit=limit).acquire)
     assert wait_for(lambda: store.waiting(name) == limit)
     assert store.is_taken(name, {"limit": limit}) and call.is_alive()
@@ -199,8 +205,7 @@ def a_lock_is_renewed_until_an_operator_ends_it(name, store):
         lock.acquire()
     store.post("kv/deleterange", key=store.keys(f"{name}1")[0]["key"])
     assert store.tool("unlock", "--durable", "--force", f"{name}2") == 0
-    end = cluster.now() + 4
-    assert wait_for(lambda: cluster.now() > end and len(told) == 2)
+    assert wait_for(lambda: len(told) == 2 and not locks[2].held())  # that takes over one TTL
     assert locks[0].held() and locks[0] not in told
     assert "deleted" in str(failure_of(locks[1].check))
     assert "operator" in str(failure_of(locks[2].check))

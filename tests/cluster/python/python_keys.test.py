@@ -1,17 +1,18 @@
 #!/usr/bin/env python3
 """Keys in Python: calls, errors, guards and watches, at tenured and at etcd."""
 # timeout: 200
+import json
 import logging
 import math
 import os
 import pathlib
 import pickle
+import re
 import shutil
 import signal
 import socket
 import sys
 import tempfile
-import threading
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
@@ -22,7 +23,7 @@ import tap  # noqa: E402
 from cluster import PATIENCE, wait_for  # noqa: E402
 from gateway import Answer  # noqa: E402
 from python_store import (LOST_ANSWERS, NO_PATH, OPEN, NoAnswer, Proxy, Store,  # noqa: E402
-                          encoded, ends_by_ctrl_c, is_write, keys_at, version_of)
+                          encoded, ends_by_ctrl_c, is_write, keys_at, library_is_idle, version_of)
 from python_uses import Call, failure_of, fork, status_of, tenure  # noqa: E402
 
 from tenure import DELETE, LIST_BEGIN, LIST_END, MISSING, PUT, Delete, Put  # noqa: E402
@@ -116,7 +117,7 @@ def a_wrong_write_gets_advice(name, store):
     assert "/no/ca.pem" in refusal(FileNotFoundError, lambda: tenure.Client("a:1", ca="/no/ca.pem"))
     assert __file__ in refusal(OSError, lambda: tenure.Client("a:1", certificate=__file__))
     error = failure_of(keys.write, [Put(f"{name}{number}", "") for number in range(129)])
-    assert error.code == "bad_request" and "fewer keys" in str(error), error
+    assert error.code == "bad_request" and "Split the write" in str(error), error
     for size in (1600_000, 3 << 20, 9 << 20, 11 << 20):
         error = failure_of(keys.put, name, bytes(size))
         assert error.code == "too_large", (size, error.code, error)
@@ -147,12 +148,13 @@ def a_list_has_one_revision(name, store):
 
 
 def a_page_is_bounded(name, store):
-    names = [f"{name}/{number:02}" for number in range(30)]
-    fill(store.client, names, "x" * 3000)
-    tenure._calls._PAGE_BYTES, tenure._calls._PAGE_BYTES_MAX = 10000, 40000
-    pages = list(tenure._calls._Call(store.client, None).pages(tenure._values._range(name, True)))
-    assert max(len(page["kvs"]) for page in pages) < 10
-    assert [pair.key for pair in store.client.list(name)] == names
+    """The values exceed the 16 MiB of a page, as base64."""
+    proxy, names = Proxy(store.hosts[0]), [f"{name}/{number:02}" for number in range(13)]
+    for one in names:
+        store.client.put(one, bytes(1 << 20))
+    assert [pair.key for pair in keys_at(proxy.endpoint).list(name)] == names
+    limits = [json.loads(one.data.partition(b"\r\n\r\n")[2])["limit"] for one in proxy.requests]
+    assert len(limits) > 2 and max(limits[1:]) < len(names), limits
 
 
 def a_plain_write_is_sent_once(name, store):
@@ -294,7 +296,7 @@ def a_watch_lists_and_follows(name, store):
     assert reader.failure() is None and not watch.in_touch
     assert failure_of(watch.next, 0).code == "cancelled"
     assert [event.kind for event in take(keys.watch(names[1], revision=first), 2)] == [PUT, DELETE]
-    assert wait_for(lambda: threading.active_count() == 1)  # also of the watch that is not closed
+    assert wait_for(library_is_idle)  # also of the watch that is not closed
 
 
 def a_watch_replaces_a_dead_stream(name, store):
@@ -318,14 +320,15 @@ def a_quiet_watch_keeps_its_stream(name, store):
     """Another key has changed, so the check compares the range. This server reports no progress."""
     proxy, keys = Proxy(store.spare), keys_at(store.spare)
     fill(keys, [f"{name}/a", f"{name}/b"])
-    watch = keys_at(proxy.endpoint).watch(f"{name}/", prefix=True)
+    watch = keys_at(proxy.endpoint, timeout=2).watch(f"{name}/", prefix=True)
     listed(watch)
     keys.write([Put(f"{name}/a", ""), Delete(f"{name}/b"), Put(f"{name}/c", "")])
     take(watch, 3)
     keys.put(name, "")
-    proved_at = watch._follower.current_at
     proxy.cut()
-    assert wait_for(lambda: watch._follower.current_at > proved_at)
+    assert wait_for(lambda: proxy.count("/v3/watch") == 2)
+    requests = len(proxy.requests)
+    assert wait_for(lambda: len(proxy.requests) >= requests + 3 and watch.in_touch)
     assert proxy.count("/v3/watch") == 2 and watch.next(0) is None
 
 
@@ -350,7 +353,8 @@ def progress_keeps_a_watch_ahead_of_compactions(name, store):
     listed(watch)
     assert wait_for(proxy.streams)
     passed = store.client.put(f"{name}-other", "")
-    assert wait_for(lambda: watch._follower._next > passed)
+    assert wait_for(lambda: any(int(revision) >= passed for revision in re.findall(
+        rb'"revision":"(\d+)"[^\n]*\n', proxy.streams()[0].events)[1:]))  # after "created"
     proxy.block()
     revision = store.client.put(name, "")
     store.post("kv/compaction", revision=revision, physical=True)
@@ -433,9 +437,9 @@ def a_login_is_renewed_and_has_its_rights(name, store):
     store.post("auth/role/grant", name="ann", perm={
         "permType": "READWRITE", "key": encoded(f"{name}/"), "range_end": encoded(f"{name}0")})
     store.post("auth/enable")
-    store.client = tenure.Client(host, user="root", password="secret")
+    store.login = {"name": "root", "password": "secret"}
     proxy, key = Proxy(host), f"{name}/key"
-    keys, other = (keys_at(proxy.endpoint, user="ann", password="secret") for _ in range(2))
+    keys, other = (keys_at(one, user="ann", password="secret") for one in (host, proxy.endpoint))
     watch = other.watch(key)
     assert listed(watch) == {}
     for _ in range(2):

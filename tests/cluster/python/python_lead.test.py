@@ -196,14 +196,16 @@ def nested_locks_of_one_leader_take_turns(name, member):
         context.run(waiter.release)
 
 
-def an_inner_lock_keeps_its_time_after_the_outer_one(name, member):
+def an_inner_lock_outlasts_the_outer_one(name, member):
     client = tenure.Client(member.endpoints)
     outer, inner = client.lead(name), client.lock(name)
     outer.acquire()
     inner.acquire()
     outer.release()
-    with held_by_another(client.lock(name)):
-        assert not inner.held() and "outer lock" in str(failure_of(inner.check))
+    assert inner.held() and is_taken(client.lock(name, wait=0))
+    assert [holder.table for holder in client.who(name)] == ["names"]
+    inner.release()
+    assert not client.who(name)
 
 
 def a_waiter_steps_aside_for_a_nested_lock(name, member):
@@ -246,7 +248,7 @@ def main():
                             a_wait_that_is_given_up_leaves_no_lock,
                             a_child_of_fork_neither_leads_nor_releases, locks_nest_in_either_order,
                             nested_locks_of_one_leader_take_turns,
-                            an_inner_lock_keeps_its_time_after_the_outer_one,
+                            an_inner_lock_outlasts_the_outer_one,
                             a_waiter_steps_aside_for_a_nested_lock], "two tables", usual)
     python_uses.run(suite, [a_leader_excludes_each_other_lock], "a short first table", short)
     python_uses.run(suite, [a_leader_excludes_each_other_lock, a_proxy_may_hide_the_status],

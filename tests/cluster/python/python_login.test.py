@@ -9,7 +9,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "house"))
 import cluster  # noqa: E402
 import tap  # noqa: E402
 from cluster import PATIENCE, wait_for  # noqa: E402
-from python_uses import failure_of, tenure  # noqa: E402
+from python_uses import end_logins, failure_of, tenure  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-login-"))
 suite = tap.Suite()
@@ -64,7 +64,7 @@ def main():
         suite.check(f"{make.__name__}: without_a_login_it_is_refused_at_once",
                     type(error) is tenure.Error and error.code == "unauthorized", repr(error))
     with client.lock("renewed") as lock:
-        client._login.token = "ended.1"
+        end_logins(plain, "client", "secret")
         end = cluster.now() + lock.remaining()
         wait_for(lambda: cluster.now() > end)
         suite.check("a_renewal_logs_in_again", lock.held())

@@ -41,7 +41,7 @@ class Locks:
         self.lock = self.rival = node.lock
 
     def waiting(self, name):
-        return max(0, sum(claim.name == name for claim in list(tenure._threads._running)) - 1)
+        return max(0, sum(claim.name == name for claim in list(tenure._claims._running)) - 1)
 
 
 class Echo:

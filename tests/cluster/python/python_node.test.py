@@ -95,7 +95,7 @@ def layouts():
     status, _, complaint = run(["cc", "-I", str(SOURCE / "include"), "-I", str(SOURCE / "src"),
                                 "-o", str(SCRATCH / "layout"), str(source)])
     printed = run([str(SCRATCH / "layout")])[1].splitlines() if status == 0 else []
-    expected.append(tenure.node._VERSION)
+    expected.append(tenure.__version__)
     wrong = [f"C: {c}   Python: {p}" for c, p in zip(printed, expected) if c != p]
     suite.check("structs_constants_and_version_are_those_of_the_headers",
                 structs and len(printed) == len(expected) and not wrong,

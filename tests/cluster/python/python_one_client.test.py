@@ -2,12 +2,14 @@
 """tenure.Client: locks as guards, deletion by prefix, and close(). Also the names of the
 package."""
 import concurrent.futures
+import contextlib
 import contextvars
+import cProfile
+import os
 import pathlib
 import pickle
 import sys
 import tempfile
-import threading
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "house"))
@@ -15,6 +17,7 @@ import cluster  # noqa: E402
 import python_uses  # noqa: E402
 import tap  # noqa: E402
 from cluster import PATIENCE, wait_for  # noqa: E402
+from python_store import library_is_idle  # noqa: E402
 from python_uses import Call, failure_of, tenure  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-one-client-"))
@@ -38,7 +41,8 @@ def the_package_has_its_names(name, endpoints):
         import sys, warnings
         warnings.simplefilter("error")
         import tenure
-        assert not {"ctypes", "tenure.node"} & set(sys.modules)
+        assert "tenure.node" not in sys.modules
+        assert "libtenure.so" not in open("/proc/self/maps").read()
         import tenure.node, tenure.sim
         print(tenure.__version__)""")
     assert status == 0 and out.strip() in cluster.run([cluster.TENURE, "--version"])[1], err
@@ -122,13 +126,18 @@ def a_wrong_prefix_deletes_nothing(name, endpoints):
 
 
 def open_sockets():
-    return sum(sock.fileno() >= 0 for sock in list(tenure._threads._sockets))
+    links = []
+    for descriptor in os.listdir("/proc/self/fd"):
+        with contextlib.suppress(FileNotFoundError):  # it has been closed
+            links.append(os.readlink(f"/proc/self/fd/{descriptor}"))
+    return sum(link.startswith("socket:") for link in links)
 
 
 def locks_and_watches_outlive_their_client(name, endpoints):
+    inherited = open_sockets()
     with tenure.Client(endpoints) as client:
-        assert client.get(name) is None and open_sockets() == 1
-    assert open_sockets() == 0
+        assert client.get(name) is None and open_sockets() == inherited + 1
+    assert open_sockets() == inherited
     with tenure.Client(endpoints) as client:
         lock, watch = client.durable_lock(f"lock-{name}", ttl=2), client.watch(name)
         lock.acquire()
@@ -144,7 +153,27 @@ def locks_and_watches_outlive_their_client(name, endpoints):
         lock.release()
         assert not other.who(lock.name)
     watch.close()
-    assert wait_for(lambda: threading.active_count() == 1) and open_sockets() == 0
+    assert wait_for(library_is_idle)
+    client.close()  # the connections that have become idle since
+    assert open_sockets() == inherited
+
+
+def idle_connections_add_no_work_to_a_call(name, endpoints):
+    def function_calls():
+        """The fewest of several gets, because a slow answer takes more polls."""
+        counts = []
+        for _ in range(20):
+            with cProfile.Profile() as profile:
+                client.get(name)
+            counts.append(sum(one.callcount for one in profile.getstats()))
+        return min(counts)
+
+    client = tenure.Client(endpoints, timeout=PATIENCE)
+    before = function_calls()
+    with contextlib.ExitStack() as locks:
+        for number in range(100):
+            locks.enter_context(client.lock(f"{name}{number}"))
+    assert function_calls() < before + 50
 
 
 def main():
@@ -153,7 +182,7 @@ def main():
         the_package_has_its_names, the_holder_writes_with_its_lock,
         a_former_holders_worker_gets_no_grant, the_grant_is_chosen_when_the_call_begins,
         a_prefix_is_deleted, a_wrong_prefix_deletes_nothing,
-        locks_and_watches_outlive_their_client],
+        locks_and_watches_outlive_their_client, idle_connections_add_no_work_to_a_call],
         "client", server.start_all().wait_ready().endpoints)
 
 

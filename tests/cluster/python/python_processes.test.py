@@ -8,11 +8,11 @@ import pathlib
 import pickle
 import select
 import signal
-import socket
 import ssl
 import sys
 import tempfile
 import threading
+import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "house"))
@@ -21,6 +21,8 @@ import python_uses  # noqa: E402
 import tap  # noqa: E402
 from balancer import Balancer  # noqa: E402
 from cluster import PATIENCE, wait_for  # noqa: E402
+from gateway import Answer  # noqa: E402
+from python_store import Proxy, library_threads  # noqa: E402
 from python_uses import Call, failure_of, fork, status_of, tenure, without_hooks  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-processes-"))
@@ -46,7 +48,8 @@ def use_all_calls(name, client):
 
 class Survivor:
     """Forks at the next call of a function by another thread, which then goes on in both processes.
-    The child's status is 0 if that thread ends without having sent or logged anything."""
+    The child's status is 0 if that thread ends without having logged anything, and without a thread
+    of the library, which could send a request."""
 
     def __init__(self, owner, name):
         self.child = None
@@ -65,9 +68,8 @@ class Survivor:
     @staticmethod
     def supervise(thread):
         signal.alarm(int(PATIENCE))
-        socket.socket.send = socket.socket.sendall = socket.socket.shutdown = lambda *_: os._exit(2)
         logging.Logger.handle = lambda *_: os._exit(3)
-        threading.Thread(target=lambda: (thread.join(), os._exit(0))).start()
+        Call(lambda: (thread.join(), os._exit(2 if library_threads() else 0)))
 
     def status(self):
         assert wait_for(lambda: self.child)
@@ -82,32 +84,48 @@ def a_child_makes_its_own_connection(name, port, files):
     assert keys.get(name) and len(balancer.ends) == 2 * 2
 
 
-def a_holders_thread_leaves_the_lock_to_the_parent(name, port, files):
-    client = client_at(port, files)
-    for kind in (client.lock, client.durable_lock):
-        survivor = Survivor(type(kind(name)._new_claim()), "_keep")
-        with kind(name) as lock:
-            assert survivor.status() == 0 and lock.held() and client.who(name)
+def in_both(codes, call, *arguments):
+    """The call succeeds in the parent. In a Survivor's child it ends with one of these codes."""
+    parent = os.getpid()
+    try:
+        error = failure_of(call, *arguments)
+    except BaseException as other:
+        error = other
+    if os.getpid() == parent:
+        assert error is None, error
+    elif (error and getattr(error, "code", "another exception")) not in codes:
+        print(f"# in the child: {error!r}", flush=True)
+        os._exit(5)
 
 
-def a_renewal_ends_in_the_child(name, port, files):
-    client = client_at(port, files)
-    for kind in (client.lock, client.durable_lock):
-        survivor = Survivor(type(kind(name)._new_claim()), "_renew")
-        with kind(name, ttl=2) as lock:
-            assert survivor.status() == 0 and lock.held()
+def the_packages_thread_leaves_the_lock_to_the_parent(name, port, files):
+    client, start = client_at(port, files), threading.Event()
+    survivor = Survivor(tenure._waiting._Process, "_report")
+    report = tenure._waiting._Process._report
+    tenure._waiting._Process._report = lambda process: (start.wait(), report(process))
+    with client.lock(f"{name}-plain") as plain, client.durable_lock(name) as durable:
+        start.set()
+        assert survivor.status() == 0
+        assert all(lock.held() and client.who(lock.name) for lock in (plain, durable))
+
+
+def a_child_does_not_renew(name, port, files):
+    def hold_and_die():
+        locks = [client.lock(f"{name}-plain"), client.durable_lock(name, ttl=2)]
+        for lock in locks:
+            lock.acquire()
+        fork(lambda: (os.close(held_by_test), os.read(end, 1)))
+
+    client, (end, held_by_test) = client_at(port, files), os.pipe()
+    assert status_of(fork(hold_and_die)) == 0
+    assert wait_for(lambda: not client.who(f"{name}-plain") and not client.who(name))
 
 
 def on_lost_is_not_called_in_the_child(name, port, files):
-    lock = client_at(port, files).durable_lock(name, on_lost=lambda _: os._exit(4))
-    claim_class, start = type(lock._new_claim()), threading.Event()
-    watch = claim_class._watch
-    claim_class._watch = lambda claim, handle: (start.wait(), claim.watch(handle))
-    claim_class.watch = watch
-    survivor = Survivor(claim_class, "watch")
-    with lock:
-        start.set()
-        assert survivor.status() == 0
+    survivor = Survivor(tenure._locks._ClientClaim, "_await_margin")
+    with client_at(port, files).durable_lock(name, on_lost=lambda _: os._exit(4)):
+        assert wait_for(lambda: survivor.child)
+    assert survivor.status() == 0
 
 
 def a_wait_ends_in_the_child(name, port, files):
@@ -115,8 +133,8 @@ def a_wait_ends_in_the_child(name, port, files):
     for kind in (client.lock, client.durable_lock):
         with kind(name):
             waiter = kind(name)
-            survivor = Survivor(type(waiter._new_claim()), "_ask")
-            call = Call(waiter.acquire)
+            survivor = Survivor(tenure._waiting, "_poll_briefly")
+            call = Call(in_both, ["closed"], waiter.acquire)
             assert survivor.status() == 0
         assert call.failure() is None
         waiter.release()
@@ -124,24 +142,26 @@ def a_wait_ends_in_the_child(name, port, files):
 
 def a_watch_ends_in_the_child(name, port, files):
     keys = client_at(port, files)
-    revision = keys.put(name, "")
-    survivor = Survivor(socket.socket, "setsockopt")
-    with keys.watch(name, revision=revision) as watch:
-        assert survivor.status() == 0 and watch.next(PATIENCE).revision == revision
+    with keys.watch(name, revision=keys.put(name, "") + 1) as watch:
+        survivor, events = Survivor(tenure._waiting, "_poll_briefly"), []
+        call = Call(in_both, ["closed"], lambda: events.append(next(watch)))
+        assert survivor.status() == 0
+        revision = keys.put(name, "")
+        assert call.failure() is None and events[0].revision == revision
 
 
 def a_write_is_not_repeated_by_the_child(name, port, files):
+    """The result may have come before the fork."""
     client = client_at(port, files)
+    before = client.list(name).revision
     for _ in ("without a session", "with one"):
-        survivor = Survivor(client, "_send")
-        call = Call(failure_of, client.put, name, "")
+        survivor = Survivor(tenure._waiting._Queue, "wait")
+        call = Call(in_both, ["unknown", None], client.put, name, "")
         assert survivor.status() == 0 and call.failure() is None
+    assert client.get(name).revision == before + 2
 
 
 def all_calls_work_without_what_eventlet_replaces(name, port, files):
-    look_up = socket.getaddrinfo
-    socket.getaddrinfo = lambda host, port, family=0, socktype=0: look_up(host, port, family,
-                                                                          socktype)
     del select.poll
     use_all_calls(name, client_at(port, files))
 
@@ -156,11 +176,14 @@ def a_pickled_client_works(name, port, files):
 
 
 def a_refused_probe_does_not_stop_a_write(name, port, _):
-    """A member refuses this Host for all but a POST to /v3/."""
-    look_up = socket.getaddrinfo
-    socket.getaddrinfo = lambda _, *more, **options: look_up("127.0.0.1", *more, **options)
-    keys = tenure.Client(f"store.example:{port}", timeout=PATIENCE)
-    assert keys.put(name, "") == keys.get(name).revision
+    """A member's own refusal shows that it lives."""
+    proxy = Proxy(f"127.0.0.1:{port}")
+    refusal = Answer(403, {"error": "forbidden", "message": "the header Host is foreign"})
+    proxy.rule = lambda request: refusal if request.path == "/version" else None
+    keys = tenure.Client(proxy.endpoint, timeout=PATIENCE)
+    keys.put(name, "")
+    time.sleep(0.1)  # so that the next write needs a probe
+    assert keys.put(name, "") == keys.get(name).revision and proxy.count("/version")
 
 
 def main():
@@ -173,7 +196,7 @@ def main():
     both = [without_hooks(a_child_makes_its_own_connection),
             all_calls_work_without_what_eventlet_replaces]
     python_uses.run(suite, [
-        *both, a_holders_thread_leaves_the_lock_to_the_parent, a_renewal_ends_in_the_child,
+        *both, the_packages_thread_leaves_the_lock_to_the_parent, a_child_does_not_renew,
         on_lost_is_not_called_in_the_child, a_wait_ends_in_the_child, a_watch_ends_in_the_child,
         a_write_is_not_repeated_by_the_child, a_refused_probe_does_not_stop_a_write],
         "plain", server.client_ports[0], {})

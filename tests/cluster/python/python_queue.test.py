@@ -35,7 +35,8 @@ class Relay(http.server.ThreadingHTTPServer):
         self.watches = []  # the requests whose watchers are all confirmed
         self.refusals = {}  # by path: the statuses and objects that answer the next calls
         self.holds_watches = False  # as a proxy that buffers
-        self.client = tenure.Client(f"127.0.0.1:{self.server_address[1]}")
+        self.endpoint = f"127.0.0.1:{self.server_address[1]}"
+        self.client = tenure.Client(self.endpoint)
         Call(self.serve_forever)
 
     def handle_error(self, *_):
@@ -74,7 +75,7 @@ class Forward(http.server.BaseHTTPRequestHandler):
                 return (response.read() if self.server.holds_watches else
                         self.reply(200, self.follow_watch(request, response)))
             text = response.read()
-        if b'"keys_only": true' in request:
+        if re.search(rb'"keys_only": ?true', request):
             text = re.sub(rb',"lease":"\d+"', b"", text)
         return self.reply(response.status, [text])
 
@@ -124,13 +125,18 @@ def a_writer_wakes_only_those_that_get_the_lock(name, target):
         assert relay.count(b'"create_revision"') <= holders, relay.answers
 
 
-def a_renewal_of_a_waiter_reads_no_other_key(name, target):
+def a_renewal_of_a_waiter_does_not_read_the_queue(name, target):
+    """It reads the waiter's own key and that of its blocker."""
     relay = Relay(target)
     relay.queue_up(name, 3)
     waiters = [relay.queue_up(name, 1, ttl=2, **options)[0] for options in ({"limit": 1}, {})]
     relay.answers.clear()
     assert wait_for(lambda: relay.calls("/v3/lease/keepalive") >= 2 * len(waiters))
-    assert relay.count(b'"create_revision"') == 0 == relay.calls("/v3/watch"), relay.answers
+    answers = relay.answers[:]
+    keys = [text.count(b'"create_revision"') for _, text in answers]
+    renewals = sum(path == "/v3/lease/keepalive" for path, _ in answers)
+    assert max(keys) <= 1 and sum(keys) <= 2 * (renewals + len(waiters)), answers
+    assert relay.calls("/v3/watch") == 0 == relay.calls("/v3/kv/txn"), answers
 
 
 def a_waiter_polls_if_its_watch_is_not_confirmed(name, target):
@@ -160,7 +166,7 @@ def the_drift_of_the_cluster_is_taken_off(name, target):
 
 def a_server_that_cannot_serve_does_not_end_a_wait(name, target):
     relay = Relay(target)
-    endpoints = f"{relay.client.servers[0].endpoint},{target}"  # a new Client begins at the relay
+    endpoints = f"{relay.endpoint},{target}"  # a new Client begins at the relay
     for path in ("lease/grant", "kv/txn"):
         for status, answer in (
                 (400, {"code": 9, "message": "etcdserver: rpc not supported for learner"}),
@@ -179,7 +185,7 @@ def main():
     server = cluster.Cluster(1, scratch=SCRATCH, flags=["--drift-ppm", str(DRIFT_PPM)])
     python_uses.run(suite, [
         a_release_costs_the_same_in_a_long_queue, a_writer_wakes_only_those_that_get_the_lock,
-        a_renewal_of_a_waiter_reads_no_other_key, a_waiter_polls_if_its_watch_is_not_confirmed,
+        a_renewal_of_a_waiter_does_not_read_the_queue, a_waiter_polls_if_its_watch_is_not_confirmed,
         holders_share_although_ranges_of_keys_have_no_leases, the_drift_of_the_cluster_is_taken_off,
         a_server_that_cannot_serve_does_not_end_a_wait],
         "durable", server.start_all().wait_ready().endpoints)

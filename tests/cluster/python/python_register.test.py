@@ -24,7 +24,7 @@ import tap  # noqa: E402
 from cluster import PATIENCE, wait_for  # noqa: E402
 from gateway import Answer, Late  # noqa: E402
 from python_store import (NoAnswer, Proxy, Store, encoded, ends_by_ctrl_c,  # noqa: E402
-                          is_write)
+                          is_write, library_is_idle)
 from python_uses import failure_of, fork, program, status_of, tenure, without_hooks  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-register-"))
@@ -60,10 +60,6 @@ def await_renewals(proxy, count):
     assert wait_for(lambda: proxy.count(RENEWAL) >= wanted)
 
 
-def has_no_thread():
-    return not any(thread.name == "tenure" for thread in threading.enumerate())
-
-
 def the_key_lasts_until_the_end_of_the_block(name, store):
     store.client.put(name, "former")
     with store.client.register(name, "é") as registration:
@@ -76,7 +72,7 @@ def the_key_lasts_until_the_end_of_the_block(name, store):
     assert store.post("lease/timetolive", ID=lease)["TTL"] == "-1"
     registration.close()
     assert failure_of(registration.update, "late").code == "closed"
-    assert wait_for(has_no_thread) and not warnings, warnings
+    assert wait_for(library_is_idle) and not warnings, warnings
 
 
 def nothing_is_written_while_all_is_well(name, store):
@@ -119,6 +115,16 @@ def a_successors_key_is_left_alone(name, store):
         store.client.put(name, "end")
         assert [watch.next(PATIENCE).text for _ in range(5)] == [
             "second", "", "updated", "third", "end"]
+
+
+def a_second_call_replaces_the_clients_own_registration(name, store):
+    client = store.client
+    first = client.register(name, "starting", ttl=TTL)
+    with client.register(name, "ready", ttl=TTL) as second:
+        assert has(name, "ready", store) and second.registered and not first.registered
+    assert wait_for(library_is_idle), "the first one waits for the key"
+    assert not item(name, store)
+    first.close()
 
 
 def a_repair_does_not_replace_a_successor_that_came_after_the_read(name, store):
@@ -166,7 +172,7 @@ def a_failed_call_leaves_nothing(name, store):
     assert proxy.count("/v3/lease/revoke") == 1
     proxy.block()
     assert failure_of(lambda: client.register(name, "a", timeout=0.3)).code == "timeout"
-    assert wait_for(has_no_thread) and not item(name, store)
+    assert wait_for(library_is_idle) and not item(name, store)
 
 
 def hold_the_answer(proxy):
@@ -183,7 +189,7 @@ def ctrl_c_leaves_nothing(name, store):
     proxy, client = proxied(store, timeout=LONG)
     hold_the_answer(proxy)
     assert ends_by_ctrl_c(lambda: client.register(name, "a", ttl=LONG), lambda: item(name, store))
-    assert wait_for(lambda: has_no_thread() and not item(name, store))
+    assert wait_for(lambda: library_is_idle() and not item(name, store))
 
 
 def a_cancelled_grant_leaves_no_lease(name, store):
@@ -198,7 +204,7 @@ def a_cancelled_grant_leaves_no_lease(name, store):
     (proxy, client), leases = proxied(store, timeout=LONG), []
     proxy.rule = rule
     assert ends_by_ctrl_c(lambda: client.register(name, "a", ttl=LONG), is_granted)
-    assert wait_for(lambda: has_no_thread() and not is_granted())
+    assert wait_for(lambda: library_is_idle() and not is_granted())
     assert not any(map(is_write, proxy.requests))
 
 
@@ -214,7 +220,7 @@ def a_cancelled_task_leaves_nothing(name, store):
     proxy = Proxy(store.hosts[0])
     hold_the_answer(proxy)
     asyncio.run(main())
-    assert wait_for(lambda: has_no_thread() and not item(name, store))
+    assert wait_for(lambda: library_is_idle() and not item(name, store))
 
 
 def asyncio_has_the_same_calls(name, store):
@@ -264,7 +270,7 @@ def a_child_neither_renews_nor_removes_it(name, store):
         assert failure_of(registration.update, "child").code == "closed"
         registration.close()
         store.client.register(f"{name}/child", "a", ttl=LONG)
-        tenure._registration._close_all()  # as at its exit
+        tenure._exit._at_exit()  # as at its exit
 
     registration = store.client.register(name, "a", ttl=LONG)
     before = item(name, store)
@@ -329,6 +335,7 @@ def wrong_arguments_get_advice(name, store):
 
 USES = [the_key_lasts_until_the_end_of_the_block, nothing_is_written_while_all_is_well,
         a_damaged_key_is_written_again, a_successors_key_is_left_alone,
+        a_second_call_replaces_the_clients_own_registration,
         a_repair_does_not_replace_a_successor_that_came_after_the_read,
         no_fault_ends_it_and_an_update_is_kept, a_frozen_endpoint_costs_no_key,
         a_failed_call_leaves_nothing, ctrl_c_leaves_nothing, a_cancelled_task_leaves_nothing,

@@ -10,6 +10,7 @@ import contextlib
 import json
 import os
 import pathlib
+import resource
 import shutil
 import signal
 import socket
@@ -287,6 +288,8 @@ def main():
         else:
             suite.skip("servers", advice)
         return
+    hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]  # MANY watches and waits need 1,600
+    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     start_member()
     with concurrent.futures.ThreadPoolExecutor(SERVERS_AT_ONCE) as pool:
         runs = {f"{name}{', TLS' * has_tls}": pool.submit(run_trials, *TABLE[name], has_tls)

@@ -64,6 +64,8 @@ def doubt_lasts_through_refusals_rounds_and_logins(name, store):
     no_leader = Answer(503, {"code": 14, "message": "etcdserver: no leader"})
     old_token = Answer(401, {"code": 16, "message": "etcdserver: invalid auth token"})
     script(proxy, no_leader, old_token, NoAnswer(0, "", True), no_leader, NO_PATH, old_token)
+    for_copies, token = proxy.rule, Answer(200, {"token": "the store has no users"})
+    proxy.rule = lambda one: token if one.path == "/v3/auth/authenticate" else for_copies(one)
     keys.put(name, "")
     assert len(copies_at(proxy)) == 7 and len(set(copies_at(proxy))) == 1
     assert proxy.count("/v3/auth/authenticate") == 3 and version_of(name, store) == 1
@@ -73,7 +75,7 @@ def doubt_lasts_through_refusals_rounds_and_logins(name, store):
         assert type(failure_of(keys.put, name, "")) is tenure.OutcomeUnknown
     script(proxy, NoAnswer(0, "", True), *[NO_PATH] * 1000)
     error = failure_of(lambda: keys.put(name, "", timeout=3))
-    assert type(error) is tenure.OutcomeUnknown and "has no sessions" in str(error), error
+    assert type(error) is tenure.OutcomeUnknown and "status 404" in str(error), error
     assert version_of(name, store) == 4 and proxy.count("/v3/kv/txn") == 0
 
 
@@ -124,17 +126,6 @@ def a_put_in_doubt_gets_another_lease_if_its_own_was_not_found(name, store):
     first, second, third = copies_at(proxy)
     assert first == second < third and proxy.count("/v3/lease/grant") == 2
     assert version_of(name, store) == 1
-
-
-def resumed_copies_of_a_client_get_their_own_results(name, store):
-    client = tenure.Client(store.hosts[0], timeout=PATIENCE)
-    client.put(name, "")
-    idle = tenure._writes._idle()[client._endpoints]
-    snapshot = pickle.dumps(idle._writers)
-    for _ in range(8):
-        idle._writers = pickle.loads(snapshot)
-        client.put(name, "")
-    assert version_of(name, store) == 9
 
 
 def a_first_copy_has_a_share_and_a_later_one_the_rest(name, store):
@@ -212,7 +203,6 @@ USES = [
     a_write_without_doubt_falls_back, a_first_copy_has_a_share_and_a_later_one_the_rest,
     a_refused_write_is_never_plain, a_refusal_of_a_proxy_ends_the_write,
     a_put_in_doubt_gets_another_lease_if_its_own_was_not_found,
-    resumed_copies_of_a_client_get_their_own_results,
     each_call_has_a_session_of_its_own, an_interrupted_write_lends_no_result_to_the_next]
 
 

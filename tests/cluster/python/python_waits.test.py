@@ -16,7 +16,7 @@ import cluster  # noqa: E402
 import python_uses  # noqa: E402
 import tap  # noqa: E402
 from cluster import wait_for  # noqa: E402
-from python_uses import Call, failure_of, tenure  # noqa: E402
+from python_uses import Call, end_logins, failure_of, tenure  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-waits-"))
 suite = tap.Suite()
@@ -50,15 +50,18 @@ def expect_success(calls):
 
 
 class Warnings(logging.Handler):
-    """The threads that have reported a failed round of their wait."""
+    """A wait reports a failed round, but not the same failure twice."""
 
     def __init__(self):
         super().__init__()
-        self.threads = set()
+        self.messages = []
         logging.getLogger("tenure").addHandler(self)
 
     def emit(self, record):
-        self.threads.add(record.thread)
+        self.messages.append(record.getMessage())
+
+    def count(self, words):
+        return sum(words in message for message in self.messages[:])
 
 
 @contextlib.contextmanager
@@ -93,13 +96,14 @@ def a_wait_outlasts_stopped_servers_and_ended_logins(name):
     """One client has not logged in yet. The token of the other one is invalid."""
     with members_of(name, 3, "--bcrypt-cost", "4") as members:
         enable_logins(members)
-        stop(members, 0, 1, 2)
         clients = [tenure.Client(members.endpoints, user="root", password="secret", timeout=1)
                    for _ in range(2)]
-        clients[1]._login.token = "ended.1"
+        clients[1].get(name, timeout=cluster.PATIENCE)
+        end_logins(members.endpoint(0), "root", "secret")
+        stop(members, 0, 1, 2)
         warnings = Warnings()
         calls = [*wait_in_each_way(clients[0], "first"), *wait_in_each_way(clients[1], "second")]
-        assert wait_for(lambda: len(warnings.threads) == len(calls))
+        assert wait_for(lambda: warnings.count("trying again") >= len(calls)), warnings.messages
         members.start(0, "--require-login")
         error = failure_of(clients[0].durable_lock(name, wait=0.3).acquire)  # it has no quorum
         assert type(error) is tenure.Error and all(call.is_alive() for call in calls), error
@@ -139,7 +143,7 @@ def a_waiter_needs_no_second_connection(name):
         with client.durable_lock(name):
             warnings = Warnings()
             error = failure_of(client.durable_lock(name, wait=1).acquire)
-            assert isinstance(error, tenure.LockTaken) and not warnings.threads, error
+            assert isinstance(error, tenure.LockTaken) and not warnings.messages, error
 
 
 def a_plain_lock_and_a_leader_wait_for_a_durable_lock(name):
@@ -154,9 +158,11 @@ def a_plain_lock_and_a_leader_wait_for_a_durable_lock(name):
             put = [cluster.TENURE, "put", f"{name}/data", "v", "--endpoints", members.endpoints]
             assert cluster.run(put)[0] == 0
             assert isinstance(Call(client.lead(name, wait=0).acquire).failure(), tenure.LockTaken)
-            warnings.threads.clear()
-            calls = [Call(take_once, take(name)) for take in (client.lock, client.lead)]
-            assert wait_for(lambda: len(warnings.threads) == len(calls))
+            calls = []
+            for take in (client.lock, client.lead):
+                warnings.messages.clear()
+                calls.append(Call(take_once, take(name)))
+                assert wait_for(lambda: warnings.count("as a durable lock")), warnings.messages
             assert all(call.is_alive() for call in calls)
         expect_success(calls)
 

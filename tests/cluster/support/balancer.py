@@ -8,12 +8,12 @@ import threading
 
 class Balancer:
     """A request that has the bytes `swallows` gets no answer. The path `hides` is unknown, as at
-    a member of a former release."""
+    a member of a former release. `replaces` maps bytes to those that are passed on instead."""
 
-    def __init__(self, ports, swallows=None, hides=None):
+    def __init__(self, ports, swallows=None, hides=None, replaces=()):
         self.ports = ports
         self.swallows = swallows
-        self.hides = hides
+        self.replaces = dict(replaces) | ({} if hides is None else {hides: hides.upper()})
         self.turns = itertools.count()
         self.ends = []
         self.listener = socket.create_server(("127.0.0.1", 0))
@@ -53,8 +53,8 @@ class Balancer:
                     while source.recv(65536):
                         pass
                     break
-                if self.hides is not None:
-                    data = data.replace(self.hides, self.hides.upper())
+                for old, new in self.replaces.items():
+                    data = data.replace(old, new)
                 target.sendall(data)
         with contextlib.suppress(OSError):
             target.shutdown(socket.SHUT_RDWR)

@@ -4,6 +4,7 @@ Everything started here is ended by its number, in stop_all() at the latest. The
 CLOCK_BOOTTIME, the one that the programs count by.
 """
 import atexit
+import ctypes
 import fcntl
 import functools
 import http.client
@@ -38,11 +39,25 @@ signal.signal(signal.SIGHUP, signal.SIG_DFL)
 ports_taken = itertools.count()
 
 
+def use_built_client():
+    """Makes Python's client load the build's library, in this process and in its children."""
+    library = BUILD.resolve() / "python/libtenure-client.so.0"  # CMake's target python_client
+    folders = [one for one in os.environ.get("LD_LIBRARY_PATH", "").split(":") if one]
+    if folders[:1] not in ([str(library.parent)], [str(BUILD / "lib")]):
+        os.environ["LD_LIBRARY_PATH"] = ":".join([str(library.parent), *folders])
+    # A process reads that variable only at its start. But it finds a loaded library by its name.
+    if library.exists():
+        ctypes.CDLL(str(library))
+
+
+use_built_client()
+
+
 def now():
     return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
-@functools.cache
+@functools.lru_cache(maxsize=None)
 def own_ports():
     """The first port of this process's range, and the socket that claims the range."""
     claim = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)

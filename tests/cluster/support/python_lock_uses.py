@@ -333,7 +333,8 @@ def a_cancelled_task_leaves_nothing_behind(name, kind):
 
     asyncio.run(main())
     assert is_free(name, kind)
-    assert wait_for(lambda: not any(one.name == "tenure" for one in threading.enumerate()))
+    # The thread that logs the library's warnings stays.
+    assert wait_for(lambda: sum(one.name == "tenure" for one in threading.enumerate()) <= 1)
 
 
 def a_crowd_of_tasks_takes_turns(name, kind, holders=1, **options):

@@ -1,7 +1,9 @@
 """A store and a proxy before it, for the tests of keys in Python."""
 import base64
 import contextlib
+import http.client
 import json
+import pathlib
 import socket
 import threading
 
@@ -22,7 +24,34 @@ def keys_at(*endpoints, timeout=PATIENCE, **options):
     return tenure.Client(",".join(endpoints), timeout=timeout, **options)
 
 
+def post(host, path, body, login=None):
+    """A request of etcd's API. `login` has the fields name and password."""
+    headers = {"Authorization": post(host, "auth/authenticate", login)["token"]} if login else {}
+    with contextlib.closing(http.client.HTTPConnection(host, timeout=PATIENCE)) as connection:
+        connection.request("POST", f"/v3/{path}", json.dumps(body), headers)
+        answer = connection.getresponse()
+        text = answer.read()
+    assert answer.status == 200, (path, text)
+    return json.loads(text)
+
+
+def library_threads():
+    """The names of the C library's threads in this process."""
+    names = []
+    for task in pathlib.Path("/proc/self/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has ended
+            names.append((task / "comm").read_text().strip())
+    return [name for name in names if name.startswith("tn-")]
+
+
+def library_is_idle():
+    """No call, lock, watch or registration runs. Each client keeps its dispatcher."""
+    return set(library_threads()) <= {"tn-dispatch"}
+
+
 class Store(etcd_servers.Store):
+    login = None  # for post()
+
     def begin(self):
         self.folder.mkdir()
         for index in range(3):
@@ -34,8 +63,10 @@ class Store(etcd_servers.Store):
         self.client = tenure.Client(",".join(self.hosts), timeout=PATIENCE)
 
     def post(self, path, **body):
-        return self.client._endpoints.ask(lambda server: server.call(
-            PATIENCE, lambda connection: self.client._post(connection, f"/v3/{path}", body)[0]))
+        for host in self.hosts:
+            with contextlib.suppress(ConnectionRefusedError):  # a test has stopped that member
+                return post(host, path, body, self.login)
+        raise AssertionError("no member runs")
 
     def compact(self):
         self.post("kv/compaction", revision=self.client.put("compacted", ""), physical=True)
@@ -56,6 +87,7 @@ class NoAnswer(Answer):
 class Client(socket.socket):
     """The proxy's end of a connection."""
     is_stream = is_dead = False
+    events = b""  # what a stream has carried to the client
 
     def recv(self, *arguments):
         data = super().recv(*arguments)
@@ -65,6 +97,8 @@ class Client(socket.socket):
     def sendall(self, data):
         if not self.is_dead:
             super().sendall(data)
+            if self.is_stream:
+                self.events += data
 
 
 class Proxy(gateway.Gateway):
@@ -101,7 +135,7 @@ class Proxy(gateway.Gateway):
 
 
 def is_write(request):
-    return request.path in ("/v3/kv/txn", COPY)
+    return request.path in ("/v3/kv/txn", "/v3/kv/put", COPY)
 
 
 def version_of(key, store):

@@ -1,5 +1,8 @@
 """Runs each test of the Python modules in its own process, so that a test may hang or crash."""
+import contextlib
 import ctypes
+import http.client
+import json
 import multiprocessing
 import os
 import pathlib
@@ -58,6 +61,20 @@ def program(text, *arguments):
     """Runs Python source in a new interpreter. Returns status, stdout and stderr."""
     return cluster.run([sys.executable, "-W", "ignore::DeprecationWarning", "-c", text, *arguments],
                        env=cluster.environment(PYTHONPATH=str(cluster.SOURCE / "python")))
+
+
+def end_logins(endpoint, user, password):
+    """Sets a password anew, which makes the user's tokens invalid. The user has the role root."""
+    def post(path, body, token=""):
+        with contextlib.closing(http.client.HTTPConnection(endpoint)) as connection:
+            connection.request("POST", f"/v3/{path}", json.dumps(body), {"Authorization": token})
+            response = connection.getresponse()
+            return response.status, json.load(response)
+
+    login = {"name": user, "password": password}
+    token = post("auth/authenticate", login)[1]["token"]
+    assert post("auth/user/changepw", login, token)[0] == 200
+    assert post("kv/range", {"key": "YQ=="}, token)[0] == 401
 
 
 def failure_of(call, *arguments):

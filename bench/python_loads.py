@@ -1,0 +1,128 @@
+"""The loads of python_client.py. Each runs in a process of its own, with one client library.
+
+Usage: python_loads.py tenure|etcd3|redis LOAD SECONDS HOST:PORT[,...]
+
+Prints the process's processor seconds for one unit of the load. The load `registrations` prints
+their number instead, and keeps them until the end of the standard input.
+"""
+import asyncio
+import importlib
+import itertools
+import os
+import sys
+import time
+from collections.abc import Callable
+from typing import Any
+
+SMALL = b"v" * 100
+LARGE_BYTES = 1_000_000
+BURST = 500
+LISTED = 5000
+REGISTRATIONS = 1000  # as in client_load_bench.c
+TTL = 10
+PATIENCE = 60
+PREFIX = f"/python{os.getpid()}/"
+
+Step = Callable[[], int]  # does some work, and returns the number of its units
+
+
+def connect(library: str, endpoints: str) -> Any:
+    module = importlib.import_module(library)
+    if library == "tenure":
+        return module.Client(endpoints, timeout=PATIENCE)
+    host, port = endpoints.split(",")[0].split(":")
+    return (module.client if library == "etcd3" else module.Redis)(host, int(port))
+
+
+def gets(client: Any, library: str, value: bytes) -> Step:
+    def step() -> int:
+        found = client.get(PREFIX)
+        if len(found.value if library == "tenure" else found[0]) != len(value):
+            raise RuntimeError("a get has returned another value")
+        return 1
+
+    client.put(PREFIX, value)
+    return step
+
+
+def puts(client: Any) -> Step:
+    def step() -> int:
+        client.put(PREFIX, SMALL)
+        return 1
+
+    return step
+
+
+def locks(new_lock: Callable[[str], Any]) -> Step:
+    numbers = itertools.count()
+
+    def step() -> int:
+        with new_lock(f"{PREFIX}{next(numbers)}"):
+            return 1
+
+    return step
+
+
+def bursts(endpoints: str) -> Step:
+    client = importlib.import_module("tenure.aio").Client(endpoints, timeout=PATIENCE)
+    loop = asyncio.new_event_loop()
+
+    async def burst() -> int:
+        return len(await asyncio.gather(*(client.put(f"{PREFIX}{i}", SMALL) for i in range(BURST))))
+
+    return lambda: loop.run_until_complete(burst())
+
+
+def lists(client: Any) -> Step:
+    put = importlib.import_module("tenure").Put
+    for first in range(0, LISTED, 100):
+        client.write([put(f"{PREFIX}{i}", SMALL) for i in range(first, first + 100)])
+    return lambda: len(client.list(PREFIX))
+
+
+def step_of(library: str, load: str, endpoints: str) -> Step:
+    client = connect(library, endpoints)
+    new_lock = {"tenure": lambda name: client.durable_lock(name, ttl=TTL),
+                "etcd3": lambda name: client.lock(name, ttl=TTL),
+                "redis": lambda name: client.lock(name, timeout=TTL)}[library]
+    loads: dict[str, Callable[[], Step]] = {
+        "get": lambda: gets(client, library, SMALL),
+        "get-large": lambda: gets(client, library, os.urandom(LARGE_BYTES)),
+        "put": lambda: puts(client),
+        "plain-lock": lambda: locks(client.lock if library == "tenure" else new_lock),
+        "durable-lock": lambda: locks(new_lock),
+        "burst": lambda: bursts(endpoints),
+        "list": lambda: lists(client)}
+    return loads[load]()
+
+
+def seconds_per_unit(step: Step, seconds: float) -> float:
+    step()  # opens the connections
+    units, used, until = 0, time.process_time(), time.monotonic() + seconds
+    while units == 0 or time.monotonic() < until:
+        units += step()
+    return (time.process_time() - used) / units
+
+
+def keep_registrations(client: Any) -> None:
+    kept = [client.register(f"{PREFIX}{i}", SMALL, ttl=TTL) for i in range(REGISTRATIONS)]
+    print(len(kept), flush=True)
+    sys.stdin.read()
+    if not all(one.registered for one in kept):
+        raise RuntimeError("a registration has expired")
+    for one in kept:
+        one.close()
+
+
+def main() -> None:
+    if len(sys.argv) != 5:
+        sys.exit(__doc__)
+    _, library, load, seconds, endpoints = sys.argv
+    if load == "registrations":
+        keep_registrations(connect(library, endpoints))
+    else:
+        print(seconds_per_unit(step_of(library, load, endpoints), float(seconds)))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,85 @@
+"""A client's settings, and its client of the library in each process."""
+from __future__ import annotations
+
+import math
+import os
+from typing import Any
+
+from ._errors import Error, _check_seconds
+from ._native import _c_options, _c_text, _duration, _nanoseconds
+from ._threads import _WAIT_MAX
+from ._waiting import _Handle
+
+
+def _path(given: Any) -> str | None:
+    """Absolute, because a child of fork() opens the file again. Raises OSError."""
+    if given is None:
+        return None
+    path = os.path.abspath(os.fsdecode(given))
+    with open(path, "rb"):
+        return path
+
+
+def _login(user: str | None, password: str | None) -> str | None:
+    if (user is None) != (password is None):
+        raise ValueError("a login needs both `user` and `password`")
+    if user is None:
+        return None
+    _c_text("password", password)
+    if b":" in _c_text("user", user):
+        raise ValueError(f"user={user!r}: use a name without a colon")
+    return f"{user}:{password}"
+
+
+class _Access:
+    """tenure.Client and tenure.aio.Client each have one. It can be pickled."""
+
+    def __init__(self, endpoints: str, *, ca: Any = None, certificate: Any = None, key: Any = None,
+                 timeout: float | None = 5.0, user: str | None = None,
+                 password: str | None = None) -> None:
+        if not isinstance(endpoints, str):
+            raise TypeError(f"endpoints={endpoints!r}: write one str with commas, such as "
+                            '"db1:2379,db2:2379"')
+        _check_seconds("timeout", timeout)
+        if timeout is not None and not timeout > 0:
+            raise ValueError(f"timeout={timeout!r}: write a number of seconds above 0")
+        if key is not None and certificate is None:
+            raise ValueError("`key` needs `certificate`, too")
+        self.timeout = timeout
+        self.step = min(max(float(timeout or math.inf), 0.001), _WAIT_MAX)  # the library's option
+        self.endpoints = {one.strip() for one in endpoints.split(",")}
+        self.is_closed = False
+        self._options = {"isolated": "true", "endpoints": endpoints,
+                         "timeout": _duration(self.step), "user": _login(user, password),
+                         "ca": _path(ca), "cert": _path(certificate), "key": _path(key)}
+        self._handle: _Handle | None = None
+        self.handle()
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**vars(self), "_handle": None}
+
+    def handle(self) -> _Handle:
+        """That of this process. Threads that open one at once may each use their own once."""
+        if (handle := self._handle) is None or not handle.process.is_here():
+            handle = self._handle = _Handle(_c_options(self._options))
+        return handle
+
+    def expect_open(self) -> None:
+        if self.is_closed:
+            raise Error("closed", "the client is closed: make a new one, or close it later")
+
+    def close(self) -> None:
+        self.is_closed = True
+        if (handle := self._handle) is not None:
+            handle.disconnect()
+
+    def limit_ns(self, timeout: float | None) -> int:
+        """For a new call with this argument."""
+        self.expect_open()
+        _check_seconds("timeout", timeout)
+        if self.timeout is None:
+            raise TypeError("a call for keys needs a Client with a time limit, such as timeout=5")
+        seconds = float(self.timeout if timeout is None else timeout)
+        if not seconds >= 0:
+            raise ValueError(f"timeout={timeout!r}: write 0 or more seconds, or math.inf")
+        return _nanoseconds(seconds)

@@ -1,0 +1,344 @@
+"""The one way to wait: for a descriptor of the library, in Python.
+
+The library runs each call in a thread of its own, and never calls Python. A thread or greenlet
+polls the descriptor of the call's queue, and a task leaves that to its event loop. So a signal
+handler's exception or a cancellation ends each wait.
+
+Code that waits is written once, as a coroutine with a *waiter*. That of threads never suspends the
+coroutine, so _run() needs no event loop.
+
+1. A call owns its lock, registration or watch. When Python frees the call, the library ends them.
+2. A child of fork() finds its parent's queues closed, and makes its own _Process.
+"""
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import ctypes
+import math
+import select
+import threading
+import weakref
+from typing import Any, Callable, Coroutine, Sequence, TypeVar
+
+from ._errors import Error, OutcomeUnknown, _log
+from ._native import (_SIZES, _UNKNOWN, _WHY_BYTES, _api, _CallPointer, _ClientPointer, _failure,
+                      _Kind, _Operation, _QueuePointer, _Result, _Why)
+from ._threads import _GIVE_UP_SECONDS, _SIGNAL_DELAY_MAX, _WAIT_MAX, _Latch, _Thread, now
+from ._wording import _message
+
+_IDLE_QUEUES_MAX = 16
+_POLL_SECONDS_MAX = 1.0  # then a greenlet notices that it has gone on in a child of fork()
+
+_Value = TypeVar("_Value")
+
+
+def _run(coroutine: Coroutine[Any, Any, _Value]) -> _Value:
+    """For a coroutine whose waiter is _BLOCKING or _IMPATIENT."""
+    try:
+        coroutine.send(None)
+    except StopIteration as end:
+        value: _Value = end.value
+        return value
+    raise AssertionError("a blocking waiter has suspended its coroutine")
+
+
+def _poll(descriptors: Sequence[int], seconds: float) -> bool:
+    """Returns whether one is readable. gevent replaces poll(), and eventlet removes it."""
+    if not hasattr(select, "poll"):
+        return bool(select.select(descriptors, [], [], seconds)[0])
+    poller = select.poll()
+    for descriptor in descriptors:
+        poller.register(descriptor, select.POLLIN)
+    return bool(poller.poll(seconds * 1000))
+
+
+def _poll_briefly(descriptor: int, seconds: float) -> None:
+    """See _Latch.wait() for the main thread."""
+    is_main = threading.get_ident() == threading.main_thread().ident
+    _poll((descriptor,), min(seconds, _SIGNAL_DELAY_MAX if is_main else _POLL_SECONDS_MAX))
+
+
+class _Queue:
+    """A queue of the library. A thread or greenlet has one for the time of each call."""
+
+    def __init__(self) -> None:
+        self.pointer, why = _QueuePointer(), _Why()
+        if error := _api().queue_open(ctypes.byref(self.pointer), why, _WHY_BYTES):
+            raise _failure(error, why.value)
+        self.descriptor: int = _api().queue_fd(self.pointer)
+
+    async def wait(self, call: _Call, seconds: float) -> None:
+        process, end = call.process, now() + seconds
+        while not _api().call_result(call.pointer) and (left := end - now()) > 0:
+            call.expect_here()
+            process.log_warnings()
+            _poll_briefly(self.descriptor, left)
+        if _api().queue_next(self.pointer) and len(process.idle) < _IDLE_QUEUES_MAX:
+            process.idle.append(self)
+
+
+class _LoopQueue(_Queue):
+    """All tasks of an event loop share one queue. It does not keep the loop alive."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        super().__init__()
+        self._futures: dict[int | None, asyncio.Future[None]] = {}  # by the call's address
+        loop.add_reader(self.descriptor, self._wake_tasks)
+
+    def _wake_tasks(self) -> None:
+        while address := _api().queue_next(self.pointer):
+            if (future := self._futures.get(address)) is not None:
+                _resolve(future)
+
+    async def wait(self, call: _Call, seconds: float) -> None:
+        if not _api().call_result(call.pointer):
+            address = call.pointer.value
+            try:
+                self._futures[address] = future = asyncio.get_running_loop().create_future()
+                await _await_future(future, seconds)
+            finally:
+                self._futures.pop(address, None)
+
+
+class _BackgroundQueue(_Queue):
+    """It has the warnings of all clients, and the calls for which no caller waits."""
+
+    async def wait(self, call: _Call, seconds: float) -> None:
+        pass
+
+
+def _resolve(future: asyncio.Future[None]) -> None:
+    if not future.done():
+        future.set_result(None)
+
+
+async def _await_future(future: asyncio.Future[None], seconds: float) -> None:
+    timer = None if seconds == math.inf else future.get_loop().call_later(seconds, _resolve, future)
+    try:
+        await future
+    finally:
+        if timer is not None:
+            timer.cancel()
+
+
+_after_warnings: list[Callable[[], None]] = []  # functions that look for lost locks
+
+
+class _Process:
+    """What the clients of one process share."""
+
+    def __init__(self) -> None:
+        self.background = _BackgroundQueue()
+        self.idle: list[_Queue] = []
+        self.of_loops: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, _LoopQueue] = \
+            weakref.WeakKeyDictionary()
+        self.endings: set[_Call] = set()  # releases and removals, for which the exit waits
+        self.successors: list[_Process] = []  # in a child, the first one counts
+        self._reporters: list[_Thread] = []  # likewise
+
+    def is_here(self) -> bool:
+        return bool(_api().queue_fd(self.background.pointer) >= 0)
+
+    def expect_here(self, what: str) -> None:
+        if not self.is_here():
+            raise Error("closed", f"the {what} belongs to the parent process: begin a new one")
+
+    def log_warnings(self) -> None:
+        text, has_any = _Why(), False
+        while _api().queue_warning(self.background.pointer, text, _WHY_BYTES):
+            _log.warning("%s", _message(text.value))
+            has_any = True
+        for function in _after_warnings if has_any else ():
+            function()
+
+    def has_endings(self) -> bool:
+        return not all([call.has_concluded() for call in list(self.endings)])
+
+    def start_reporter(self) -> None:
+        """For warnings that come while no thread is in a call. A program that only reads and writes
+        gets no Python thread, and so may fork without Python's hooks."""
+        if not self._reporters:
+            self._reporters.append(thread := _Thread(self._report))
+            if self._reporters[0] is thread:
+                thread.start()
+
+    def _report(self) -> None:
+        while self.is_here():
+            while _api().queue_next(self.background.pointer):
+                pass
+            self.log_warnings()
+            self.has_endings()
+            _poll((self.background.descriptor,), _WAIT_MAX)
+
+
+_first_process: list[_Process] = []
+
+
+def _process() -> _Process:
+    """That of this process. Threads that make one at once all take the first."""
+    processes = _first_process
+    while True:
+        if not processes:
+            processes.append(_Process())
+        if processes[0].is_here():
+            return processes[0]
+        processes = processes[0].successors
+
+
+class _Waiter:
+    """How a thread or greenlet waits."""
+
+    def queue(self, process: _Process) -> _Queue:
+        try:
+            return process.idle.pop()
+        except IndexError:
+            return _Queue()
+
+    async def readable(self, descriptor: int, seconds: float) -> None:
+        """May return earlier."""
+        _poll_briefly(descriptor, seconds)
+
+    async def latch(self, latch: _Latch, seconds: float) -> None:
+        latch.wait(seconds)
+
+
+class _Readers:
+    """The tasks that wait for one descriptor, for which their loop has only one callback. A
+    cancelled task may leave after the next one has begun to wait."""
+
+    def __init__(self) -> None:
+        self.futures: list[asyncio.Future[None]] = []
+
+    def wake(self) -> None:
+        for future in self.futures:
+            _resolve(future)
+
+
+# By the id of the loop, and the descriptor.
+_readers: weakref.WeakValueDictionary[tuple[int, int], _Readers] = weakref.WeakValueDictionary()
+
+
+class _TaskWaiter(_Waiter):
+    def queue(self, process: _Process) -> _Queue:
+        loop = asyncio.get_running_loop()
+        if (queue := process.of_loops.get(loop)) is None:
+            process.start_reporter()
+            queue = process.of_loops[loop] = _LoopQueue(loop)
+        return queue
+
+    async def readable(self, descriptor: int, seconds: float) -> None:
+        loop = asyncio.get_running_loop()
+        readers = _readers.setdefault((id(loop), descriptor), _Readers())
+        readers.futures.append(future := loop.create_future())
+        try:
+            loop.add_reader(descriptor, readers.wake)
+            await _await_future(future, seconds)
+        finally:
+            readers.futures.remove(future)
+            if not readers.futures:
+                loop.remove_reader(descriptor)
+
+    async def latch(self, latch: _Latch, seconds: float) -> None:
+        await latch.wait_async(None if seconds == math.inf else seconds)
+
+
+class _ImpatientWaiter(_Waiter):
+    """For a caller that can't wait, such as a coroutine that is being closed."""
+
+    def queue(self, process: _Process) -> _Queue:
+        return process.background
+
+    async def latch(self, latch: _Latch, seconds: float) -> None:
+        pass
+
+
+_BLOCKING, _IN_TASK, _IMPATIENT = _Waiter(), _TaskWaiter(), _ImpatientWaiter()
+
+
+def _after(reason: type[BaseException] | None, waiter: _Waiter) -> _Waiter:
+    """The waiter for a cleanup after this exception."""
+    return _IMPATIENT if reason is GeneratorExit and waiter is _IN_TASK else waiter
+
+
+class _Handle:
+    """A client of the library, in one process."""
+
+    def __init__(self, options: Any) -> None:
+        self.process, self.pointer, why = _process(), _ClientPointer(), _Why()
+        if error := _api().client_open_queued(options, self.process.background.pointer,
+                                              ctypes.byref(self.pointer), why, _WHY_BYTES):
+            raise _failure(error, why.value)
+        self.process.log_warnings()
+
+    def disconnect(self) -> None:
+        _api().client_disconnect(self.pointer)
+
+
+class _Call:
+    """A call of the library, which begins at once. Any thread may cancel it."""
+
+    def __init__(self, client: _Handle, waiter: _Waiter, operation: _Operation) -> None:
+        self.process, self.pointer, why = client.process, _CallPointer(), _Why()
+        self._kind, self._waiter = operation.kind, waiter
+        self._queue = waiter.queue(client.process)
+        if error := _api().client_call_sized(_SIZES, client.pointer, operation, self._queue.pointer,
+                                             ctypes.byref(self.pointer), why, _WHY_BYTES):
+            raise _failure(error, why.value)
+        if self._kind in (_Kind.RELEASE, _Kind.UNREGISTER):
+            self.process.endings.add(self)
+
+    def expect_here(self) -> None:
+        if self._kind == _Kind.WRITE and not self.process.is_here():
+            raise OutcomeUnknown("unknown", "the write belongs to the parent process, which may do "
+                                            "it")
+        self.process.expect_here("call")
+
+    def cancel(self) -> None:
+        _api().call_cancel(self.pointer)
+
+    def result(self) -> _Result | None:
+        pointer = self.pointer
+        if not (address := _api().call_result(pointer)):
+            return None
+        result = _Result.from_address(address)
+        result.call = pointer
+        return result
+
+    async def finish(self, keep: Callable[[_Result], object] | None = None) -> _Result:
+        """Wait for the result. An exception cancels the call. keep() takes an object out of the
+        result, also after an exception: the call then gets a short time to end."""
+        try:
+            await self._queue.wait(self, math.inf)
+            result = self.result()
+            assert result is not None
+        except BaseException as reason:
+            self.cancel()
+            if keep is not None and self.process.is_here():
+                if not isinstance(reason, GeneratorExit):
+                    await self._queue.wait(self, _GIVE_UP_SECONDS)
+                if (result := self.result()) is not None:
+                    keep(result)
+            raise
+        finally:
+            self.pointer = _CallPointer()  # a traceback may keep this object for long
+        if keep is not None:
+            keep(result)
+        self.process.log_warnings()
+        return result
+
+    async def conclude(self, waiter: _Waiter, seconds: float) -> None:
+        """For a release or a removal, which goes on without the caller. Only the waiter that has
+        begun it can wait."""
+        if waiter is self._waiter:
+            await self._queue.wait(self, seconds)
+        self.has_concluded()
+
+    def has_concluded(self) -> bool:
+        if (result := self.result()) is None:
+            return False
+        with contextlib.suppress(KeyError):  # another thread reports it
+            self.process.endings.remove(self)
+            if result.error == _UNKNOWN:
+                _log.warning("%s", result.failure())
+        return True
