@@ -180,7 +180,8 @@ static const char *find_unread_field(const struct tn_operation *operation)
         unsigned readers;
     } fields[] = {
         {"key", operation->key != NULL,
-         KIND(GET) | KIND(LIST) | KIND(WATCH) | KIND(HOLDER) | KIND(LOCK) | KIND(REGISTER) | KIND(TABLES)},
+         KIND(GET) | KIND(LIST) | KIND(WATCH) | KIND(HOLDER) | KIND(LOCK) | KIND(REGISTER) |
+             KIND(TABLES)},
         {"value", operation->value != NULL, KIND(REGISTER) | KIND(UPDATE)},
         {"options", operation->options != NULL, KIND(HOLDER) | KIND(LOCK) | KIND(REGISTER)},
         {"is_prefix", operation->is_prefix, KIND(LIST) | KIND(WATCH)},
