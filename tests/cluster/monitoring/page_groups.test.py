@@ -111,16 +111,21 @@ def at_a_voter(member):
     window.pretend(1280, "light")
 
 
-def leaders_on_the_dashboard(member):
+def leaders_on_the_dashboard(**members):
     """The panel's query is one metric, which must agree with the page of that member."""
     panels = json.loads((cluster.SOURCE / "packaging/grafana/tenure.json").read_text())["panels"]
     query, = (one["targets"][0]["expr"] for one in panels if one["title"] == "Leaders by member")
-    window.go("#groups")
+
+    def led_by(name):
+        metrics = ask(f"{members[name].url}/metrics")[1]
+        return int(re.search(rf"(?m)^{query.split('{')[0]} (\d+)$", metrics)[1])
 
     def agree():
-        led = re.search(rf"(?m)^{query.split('{')[0]} (\d+)$", ask(f"{member.url}/metrics")[1])[1]
-        return led != "0" and f"a leads {led}\n" in window.text("#groups")
+        return (led := led_by(busiest)) > 0 and f"{busiest} leads {led}\n" in window.text("#groups")
 
+    busiest = max(members, key=led_by)  # another one may lead no group
+    window.open(members[busiest].url)
+    window.go("#groups")
     check("and_the_dashboard_count_the_same_leaders", cluster.wait_for(agree))
 
 
@@ -193,7 +198,7 @@ def main():
     try:
         window.pretend(1280, "light")
         at_a_voter(a)
-        leaders_on_the_dashboard(a)
+        leaders_on_the_dashboard(a=a, b=b, c=c)
         conditions()
         at_other_roles(follower, witness)
         without_a_quorum(a, b, c)
