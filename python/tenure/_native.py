@@ -100,7 +100,7 @@ class _Result(Structure):
         return _failure(self.error, self.why, self.code)
 
 
-_SIZES = (_Size * 3)((50, ctypes.sizeof(_Write)), (51, ctypes.sizeof(_Operation)))
+_SIZES = (_Size * 3)(_Size(50, ctypes.sizeof(_Write)), _Size(51, ctypes.sizeof(_Operation)))
 
 
 class _ClientPointer(c_void_p):

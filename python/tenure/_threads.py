@@ -84,7 +84,7 @@ class _Latch:
 class _Thread(threading.Thread):
     """A thread of this package."""
 
-    def __init__(self, target: Callable[[], None]) -> None:
+    def __init__(self, target: Callable[[], object]) -> None:
         super().__init__(target=target, name="tenure", daemon=True)
 
     def run(self) -> None:

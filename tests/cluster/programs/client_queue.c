@@ -171,8 +171,8 @@ static void bad_operations(void)
     FAILS(tn_client_call(NULL, OPERATION(GET, .key = "a"), queue, &call, WHY), INVALID, "client");
     FAILS(tn_client_call(client, NULL, queue, &call, WHY), INVALID, "operation");
     FAILS(tn_client_call(client, &(struct tn_operation){0}, queue, &call, WHY), INVALID, "kind");
-    FAILS(tn_client_call(client, OPERATION(UNREGISTER + 1, .key = "a"), queue, &call, WHY),
-          OLD_LIBRARY, "kind");
+    FAILS(tn_client_call(client, OPERATION(TABLES + 1, .key = "a"), queue, &call, WHY), OLD_LIBRARY,
+          "kind");
     FAILS(tn_client_call(client, OPERATION(GET, .reserved[2] = true), queue, &call, WHY),
           OLD_LIBRARY, "tn_operation");
     FAILS(tn_client_call(client, OPERATION(WRITE, CHANGES({"a", .reserved[0] = true})), queue,
@@ -187,7 +187,7 @@ static void bad_operations(void)
                          &call, WHY),
           INVALID, "count");
     CHECK(call == NULL && tn_call_result(NULL) == NULL && tn_queue_fd(NULL) == -1);
-    for (enum tn_call_kind kind = TN_CALL_GET; kind <= TN_CALL_UNREGISTER; kind++) {
+    for (enum tn_call_kind kind = TN_CALL_GET; kind <= TN_CALL_TABLES; kind++) {
         ENDS(start(&(struct tn_operation){.kind = kind, .count = 1}), INVALID, "");
     }
     ENDS(START(WRITE, CHANGES({"a", "", SIZE_MAX, .ttl_ns = 0})), TOO_LARGE, "too_large");
