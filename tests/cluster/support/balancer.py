@@ -13,7 +13,7 @@ class Balancer:
     def __init__(self, ports, swallows=None, hides=None, replaces=()):
         self.ports = ports
         self.swallows = swallows
-        self.replaces = dict(replaces) | ({} if hides is None else {hides: hides.upper()})
+        self.replaces = {**dict(replaces), **({} if hides is None else {hides: hides.upper()})}
         self.turns = itertools.count()
         self.ends = []
         self.listener = socket.create_server(("127.0.0.1", 0))

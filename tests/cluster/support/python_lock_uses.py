@@ -182,7 +182,10 @@ def where_threads_inherit(use):
     """The same test, with threads that begin with a copy of their creator's context. They do so in
     free-threaded Python 3.14. Elsewhere this imitates it."""
     def start_in_a_copy(thread, start=threading.Thread.start):
-        thread.run = functools.partial(contextvars.copy_context().run, thread.run)
+        if hasattr(thread, "_context"):  # from Python 3.14 on, each thread enters one by itself
+            thread._context = contextvars.copy_context()
+        else:
+            thread.run = functools.partial(contextvars.copy_context().run, thread.run)
         start(thread)
 
     @functools.wraps(use)
