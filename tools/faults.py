@@ -6,11 +6,14 @@ A fault is a patch, tests/faults/NAME.patch. Its first lines say what it breaks 
     # fault: a restarted node forgets its ceiling, and fencing tokens begin anew
     # test: node_identity_test                       this program of tools/test.py must fail
     # seeds: --workload log --seed 1 --seeds 200     or: a run of tenure-sim must find a violation
+    # breaks: inv.L11, F1                            of one of these rules
 
-If a patch has both lines, both must notice it. The seeds stop at the first one that fails, and that
-seed must pass without the fault. A line "# guard:" names the code that makes a fault harmless in a
-whole node, so that no seed can find it. A line "# source:" names the published report of a bug in
-another system, of which the patch is the closest analogue.
+If a patch has a test and seeds, both must notice it. The seeds stop at the first one that breaks a
+named rule, and that seed must pass without the fault. Any other failure is no find. In place of a
+rule, "# breaks:" may name the source file whose assertion must fail, or "crash" for a segmentation
+fault. A line "# guard:" names the code that makes a fault harmless in a whole node, so that no seed
+can find it. A line "# source:" names the published report of a bug in another system, of which the
+patch is the closest analogue.
 
 `--draw N` draws N faults instead: a statement that is left out, a condition that is turned round, a
 comparison that is off by one, in the folders of DRAWN_TESTS. They follow from --seed, and
@@ -30,6 +33,7 @@ import signal
 import subprocess
 import sys
 import time
+from collections.abc import Iterable, Iterator
 
 import test as runner
 
@@ -65,19 +69,32 @@ def pattern_of(test):
     return test if "/" in test else "*/" + test
 
 
-def find_seed(simulator: pathlib.Path, options: str) -> str | None:
-    """The options that run only the first seed that fails. All of them, if the campaign fails in
-    another way. None if it passes."""
+def read_failures(lines: Iterable[str]) -> Iterator[tuple[str, str]]:
+    """The seed and the rule of each failure in the output of a campaign."""
+    ending = "crash"
+    for line in lines:
+        if found := re.match(r"seed (\d+): (.+?) broken at ", line):
+            yield found[1], found[2]
+        elif found := re.search(r"assertion failed: .*?(\w+\.[ch]):\d+\)$", line):
+            ending = found[1]
+        elif found := re.match(r"the seed that ran: (\d+)", line):
+            yield found[1], ending
+
+
+def find_seed(simulator: pathlib.Path, options: str, rules: list[str] | None) -> str | None:
+    """The options that run only the first seed that breaks one of the rules, or None. Without
+    rules any failure counts, and all options are returned for a failure that names no seed."""
     command = ["timeout", "--foreground", "--signal=KILL", str(SECONDS_MAX), str(simulator),
                "run", *options.split()]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           text=True) as process:
-        for line in process.stdout or ():
-            if found := re.search(r"^seed (\d+): .* broken at |the seed that ran: (\d+)", line):
+        for seed, rule in read_failures(process.stdout or ()):
+            if rules is None or rule in rules:
                 process.send_signal(signal.SIGALRM)  # timeout then kills the simulator at once
                 others = re.sub(r"--seeds? \d+", "", options).split()
-                return " ".join([*others, "--seed", found[1] or found[2]])
-    return None if process.returncode == 0 else options
+                return " ".join([*others, "--seed", seed])
+            print(f"    no find: seed {seed} breaks {rule}", flush=True)
+    return options if rules is None and process.returncode != 0 else None
 
 
 class Workshop:
@@ -122,10 +139,10 @@ class Workshop:
         done = run(["ninja", "-C", str(self.build), *targets])
         return None if done.returncode == 0 else done.stdout[-1500:]
 
-    def find_failure(self, test):
+    def find_failure(self, test, rules=None):
         """The program that fails, or the run of the simulator that finds a violation. Or None."""
         if test.startswith("--"):
-            return find_seed(self.build / "bin/tenure-sim", test)
+            return find_seed(self.build / "bin/tenure-sim", test, rules)
         command = [sys.executable, "tools/test.py", "--build", str(self.build), "--only",
                    pattern_of(test), "--until-failure", "--patience", str(PATIENCE)]
         try:
@@ -156,6 +173,9 @@ class Fault:
         self.tests = [value for key, value in heads if key in ("test", "seeds")]
         if "fault" not in dict(heads) or not self.tests:
             sys.exit(f"{path}: it needs a line \"# fault: ...\" and a line \"# test: ...\"")
+        self.rules = [rule for key, value in heads if key == "breaks" for rule in value.split(", ")]
+        if bool(self.rules) != ("seeds" in dict(heads)):
+            sys.exit(f"{path}: it needs both \"# seeds: ...\" and \"# breaks: RULE\", or neither")
         self.files = re.findall(r"^\+\+\+ b/(\S+)", text, re.M)
 
     def put_in(self, workshop):
@@ -175,6 +195,7 @@ class Drawn:
         named = [test for test in named if any((ROOT / "tests").rglob(test + ".c"))]
         self.tests = sorted(named[:1] + DRAWN_TESTS[folder], key=lambda test: test[:2] != "--")
         self.name = f"{name}:{number + 1}"
+        self.rules = None
         self.files, self.number, self.before, self.after = [name], number, before, after
 
     def put_in(self, workshop):
@@ -228,7 +249,7 @@ def find_test(workshop, fault):
             if trouble is not None:
                 return ("does not compile", None, []) if isinstance(fault, Drawn) else \
                     (trouble, False, [])
-            failed = workshop.find_failure(test)
+            failed = workshop.find_failure(test, fault.rules)
             if failed is not None:
                 failures.append(failed)
                 if isinstance(fault, Drawn):
