@@ -13,8 +13,8 @@ foreach(source IN LISTS example_sources)
 endforeach()
 
 # examples/kv: a key-value service with 16 groups.
-add_executable(example_kv kv/checkpoint.c kv/command.c kv/connection.c kv/main.c kv/request.c
-    kv/server.c kv/shard.c kv/table.c)
+add_executable(example_kv kv/checkpoint.c kv/command.c kv/connection.c kv/main.c kv/placement.c
+    kv/request.c kv/server.c kv/shard.c kv/table.c)
 set_target_properties(example_kv PROPERTIES OUTPUT_NAME kv)
 target_link_libraries(example_kv PRIVATE tenure_static)
 

@@ -12,6 +12,8 @@ import time
 SHARDS_COUNT = 16
 TRY_SECONDS = 5  # longer than a member waits for its group
 
+Address = tuple[str, int]
+
 
 class Refused(Exception):
     """The request has changed nothing."""
@@ -36,7 +38,7 @@ class Client:
         self.addresses = [(host.strip("[]"), int(port))
                           for host, _, port in (one.rpartition(":") for one in endpoints)]
         self.timeout = timeout
-        self.connection: socket.socket | None = None  # to the first address
+        self.connections: dict[Address, socket.socket] = {}
         self.ids: dict[int, str] = {}  # by group
         self.sequences: dict[int, int] = {}  # of the last request, by group
 
@@ -54,9 +56,8 @@ class Client:
         self._once("delete", key, "")
 
     def close(self) -> None:
-        if self.connection is not None:
-            self.connection.close()
-            self.connection = None
+        for address in self.addresses:
+            self._disconnect(address)
 
     def _once(self, verb: str, key: str, argument: str) -> str:
         if " " in key:
@@ -78,37 +79,48 @@ class Client:
 
     def _request(self, line: str) -> tuple[str, str, bool]:
         """Sends the same line to one member after the other. Returns the answer's first word, its
-        rest, and whether the line was sent more than once."""
+        rest, and whether an earlier try may have been executed."""
         if "\n" in line:
             raise Refused("a key or a value must have no newline")
         deadline = time.monotonic() + self.timeout
         sent_count = 0
+        reason = "none of these members has the key's group"
         while True:
-            try:
-                connection = self._connect()
-                sent_count += 1
-                status, _, text = exchange(connection, line).partition(" ")
-            except OSError as error:
-                status, text = "retry", str(error)
-            if status == "error":
-                self.close()  # the member closes it after a line that is no request
-                raise Refused(text)
-            if status == "unknown":
-                raise Unknown(text)
-            if status != "retry":
-                return status, text, sent_count > 1
-            self.close()
-            self.addresses.append(self.addresses.pop(0))
-            if time.monotonic() > deadline:
-                raise Unknown(f"no member has served the request in {self.timeout} s: {text}")
+            for address in self.addresses.copy():
+                try:
+                    connection = self._connect(address)
+                    sent_count += 1
+                    status, _, text = exchange(connection, line).partition(" ")
+                except OSError as error:
+                    status, text = "retry", str(error)
+                if status == "error":
+                    self._disconnect(address)  # the member does so after a line that is no request
+                    raise Refused(text)
+                if status == "unknown":
+                    raise Unknown(text)
+                if status == "elsewhere":
+                    sent_count -= 1
+                elif status == "retry":
+                    reason = text
+                    self._disconnect(address)
+                    self.addresses.remove(address)
+                    self.addresses.append(address)  # the next request tries it last
+                else:
+                    return status, text, sent_count > 1
+                if time.monotonic() > deadline:
+                    raise Unknown(f"no member has served the request in {self.timeout} s: {reason}")
             time.sleep(0.05)
 
-    def _connect(self) -> socket.socket:
-        if self.connection is not None and is_readable(self.connection):
-            self.close()  # the member has closed it since the last request
-        if self.connection is None:
-            self.connection = socket.create_connection(self.addresses[0], TRY_SECONDS)
-        return self.connection
+    def _connect(self, address: Address) -> socket.socket:
+        if address in self.connections and is_readable(self.connections[address]):
+            self._disconnect(address)  # the member has closed it since the last request
+        if address not in self.connections:
+            self.connections[address] = socket.create_connection(address, TRY_SECONDS)
+        return self.connections[address]
+
+    def _disconnect(self, address: Address) -> None:
+        if address in self.connections:
+            self.connections.pop(address).close()
 
 
 def is_readable(connection: socket.socket) -> bool:

@@ -3,14 +3,18 @@
 #define _GNU_SOURCE
 #include <err.h>
 #include <getopt.h>
+#include <poll.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include <tenure/tenure.h>
 
+#include "placement.h"
 #include "server.h"
 #include "shard.h"
 
@@ -18,13 +22,18 @@
 #define STATUS_USAGE 2
 #define STATUS_REMOVED 3
 
+/* How soon this member opens a group again that it has left. */
+#define REOPEN_MS 100
+
 struct own_options {
     const char *host;
     uint16_t port;
+    struct placement placement;
 };
 
 static volatile sig_atomic_t stopping;
 static atomic_bool is_removed;
+static atomic_bool is_serving;
 
 /* This does not call tn_node_stop(), after which the running requests would fail. */
 static void on_signal(int number)
@@ -42,9 +51,35 @@ static void on_members(struct tn_node *node, const struct tn_members *members, v
     }
 }
 
+/* This has a thread of its own, because an opening can take long, and the other shards go on. */
+static void *reopen_shards(void *data)
+{
+    struct shard *shards = data;
+    while (is_serving) {
+        for (uint32_t id = 0; id < SHARDS_COUNT; id++) {
+            shard_reopen_if_left(&shards[id]);
+        }
+        poll(NULL, 0, REOPEN_MS);
+    }
+    return NULL;
+}
+
+static void serve(int listener, struct shard shards[SHARDS_COUNT])
+{
+    is_serving = true;
+    pthread_t reopener;
+    int error = pthread_create(&reopener, NULL, reopen_shards, shards);
+    if (error != 0) {
+        errx(1, "cannot start a thread: %s", strerror(error));
+    }
+    server_run(listener, shards, &stopping);
+    is_serving = false;
+    pthread_join(reopener, NULL);
+}
+
 /* Returns when the service ends. After an error, `why` has the reason. */
-static int run_member(const struct tn_node_options *options, int listener, char *why,
-                      size_t why_size)
+static int run_member(const struct tn_node_options *options, const struct placement *placement,
+                      int listener, char *why, size_t why_size)
 {
     struct tn_node *node;
     int error = tn_node_open(&node, options, why, why_size);
@@ -53,10 +88,10 @@ static int run_member(const struct tn_node_options *options, int listener, char 
     }
     struct shard shards[SHARDS_COUNT] = {0};
     for (uint32_t id = 0; id < SHARDS_COUNT && error == TN_OK; id++) {
-        error = shard_open(&shards[id], node, id, why, why_size);
+        error = shard_open(&shards[id], node, id, placement, why, why_size);
     }
     if (error == TN_OK) {
-        server_run(listener, shards, &stopping);
+        serve(listener, shards);
     }
     tn_node_close(node); /* hands the leads over, and closes the groups */
     for (uint32_t id = 0; id < SHARDS_COUNT; id++) {
@@ -67,9 +102,10 @@ static int run_member(const struct tn_node_options *options, int listener, char 
 
 static void print_usage(void)
 {
-    printf("usage: kv [--host HOST] [--port PORT] [OPTION...]\n\n"
+    printf("usage: kv [--host HOST] [--port PORT] [--place NAMES] [OPTION...]\n\n"
            "A key-value service, whose keys are spread over 16 replicated logs.\n"
            "It serves its clients at HOST (127.0.0.1) and PORT (7400), without a login.\n"
+           "With --place a,b,c,d,e, each new log is on three of these members, and not on all.\n"
            "Its own defaults are --cluster kv and --table leader=1s.\n\n%s",
            tn_node_options_help());
 }
@@ -80,6 +116,7 @@ static struct own_options parse_own_options(int argc, char **argv)
     const struct option flags[] = {
         {.name = "host", .has_arg = required_argument, .val = 'H'},
         {.name = "port", .has_arg = required_argument, .val = 'p'},
+        {.name = "place", .has_arg = required_argument, .val = 'P'},
         {.name = "help", .has_arg = no_argument, .val = 'h'},
         {0},
     };
@@ -96,6 +133,12 @@ static struct own_options parse_own_options(int argc, char **argv)
                 errx(STATUS_USAGE, "--port must be 1 to 65535, and not %s", optarg);
             }
             own.port = (uint16_t)port;
+            break;
+        case 'P':
+            if (!placement_parse(optarg, &own.placement)) {
+                errx(STATUS_USAGE, "--place needs the names of %d to %d members, as in a,b,c,d,e",
+                     COPIES_COUNT, TN_MEMBERS_MAX);
+            }
             break;
         case 'h':
             print_usage();
@@ -131,7 +174,7 @@ int main(int argc, char **argv)
 
     signal(SIGINT, on_signal);
     signal(SIGTERM, on_signal);
-    if (run_member(&options, listener, why, sizeof(why)) != TN_OK && !stopping) {
+    if (run_member(&options, &own.placement, listener, why, sizeof(why)) != TN_OK && !stopping) {
         errx(1, "%s", why);
     }
     if (is_removed) {

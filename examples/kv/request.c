@@ -1,5 +1,6 @@
-/* Turns a request into a read or a proposal, and its outcome into an answer. Each member serves all
- * keys, because the library forwards a proposal to the leader of its group. */
+/* Turns a request into a read or a proposal, and its outcome into an answer. Each member of a
+ * group serves its keys, because the library forwards a proposal to the group's leader. */
+#define _GNU_SOURCE
 #include "request.h"
 
 #include <inttypes.h>
@@ -16,9 +17,13 @@ static bool refuse(char *answer, const char *reason)
     return false;
 }
 
-static void answer_retry(char *answer, int error)
+static void answer_failure(char *answer, int error)
 {
-    snprintf(answer, ANSWER_BYTES_MAX, "retry %s", tn_strerror(error));
+    if (error == TN_ERROR_NOT_IN_GROUP) {
+        snprintf(answer, ANSWER_BYTES_MAX, "elsewhere");
+    } else {
+        snprintf(answer, ANSWER_BYTES_MAX, "retry %s", tn_strerror(error));
+    }
 }
 
 static bool serve_get(struct shard *shards, const char *key, char *answer)
@@ -26,14 +31,12 @@ static bool serve_get(struct shard *shards, const char *key, char *answer)
     if (key[0] == '\0' || strchr(key, ' ') != NULL) {
         return refuse(answer, "expected: get KEY");
     }
-    struct shard *shard = &shards[group_of_key(key)];
-    struct tn_read_result result;
-    /* After this call, the table has each command that was committed before the request. */
-    int error = tn_group_read_wait(shard->group, TN_READ_LATEST, TIMEOUT_NS, &result);
     char value[LINE_BYTES_MAX];
+    bool is_found;
+    int error = shard_get(&shards[group_of_key(key)], key, TIMEOUT_NS, value, &is_found);
     if (error != TN_OK) {
-        answer_retry(answer, error);
-    } else if (shard_get(shard, key, value)) {
+        answer_failure(answer, error);
+    } else if (is_found) {
         snprintf(answer, ANSWER_BYTES_MAX, "ok %s", value);
     } else {
         snprintf(answer, ANSWER_BYTES_MAX, "missing");
@@ -51,9 +54,9 @@ static bool serve_register(struct shard *shards, const char *text, char *answer)
     }
     const struct tn_propose_options options = {.register_client = 1, .timeout_ns = TIMEOUT_NS};
     struct tn_proposal_result result;
-    int error = tn_group_propose_wait(shards[group].group, NULL, 0, &options, NULL, 0, &result);
+    int error = shard_propose(&shards[group], "", &options, NULL, 0, &result);
     if (error != TN_OK) {
-        answer_retry(answer, error);
+        answer_failure(answer, error);
     } else {
         snprintf(answer, ANSWER_BYTES_MAX, "ok %" PRId64 "-%" PRIu64, group, result.slot);
     }
@@ -76,12 +79,11 @@ static void propose(struct shard *shard, const char *command, uint64_t client, u
         .machine = MACHINE_ID, .client = client, .sequence = sequence, .timeout_ns = TIMEOUT_NS};
     struct tn_proposal_result result;
     /* For a repeated request, the group executes nothing, and returns the first result. */
-    int error = tn_group_propose_wait(shard->group, command, strlen(command), &options, answer,
-                                      ANSWER_BYTES_MAX, &result);
+    int error = shard_propose(shard, command, &options, answer, ANSWER_BYTES_MAX, &result);
     if (error == TN_ERROR_EVICTED) {
         snprintf(answer, ANSWER_BYTES_MAX, "evicted");
     } else if (error != TN_OK) {
-        answer_retry(answer, error);
+        answer_failure(answer, error);
     } else if (result.bytes_count == 0 || result.bytes_count >= ANSWER_BYTES_MAX) {
         snprintf(answer, ANSWER_BYTES_MAX, "unknown the result of the command is lost");
     } else {

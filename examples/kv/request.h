@@ -7,6 +7,7 @@
  *   ok [RESULT]
  *   missing                    the key does not exist
  *   error REASON               the request is wrong, and has changed nothing
+ *   elsewhere                  this member lacks the group, and has done nothing. Try the next one
  *   retry REASON               send the same line to another member. It may have been executed
  *   evicted                    the ID is no longer valid. An earlier try may have been executed
  *   unknown REASON             the command was executed, but its result is lost

@@ -1,6 +1,8 @@
 /* The state machine of one group. The result of a command is the line that the client gets. */
+#define _GNU_SOURCE
 #include "shard.h"
 
+#include <err.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -120,16 +122,22 @@ static int load(void *data, uint32_t group, struct tn_checkpoint *from)
     return TN_OK;
 }
 
-/* ---- For the rest of the program ------------------------------------------------------------- */
+/* ---- Opening --------------------------------------------------------------------------------- */
 
-uint32_t group_of_key(const char *key)
+/* A callback must not close a group, so this one leaves that to shard_reopen_if_left(). */
+static void on_members(struct tn_group *group, const struct tn_group_members *members, void *data)
 {
-    return hash_key(key) % SHARDS_COUNT;
+    (void)group;
+    struct shard *shard = data;
+    if (members->has_left) {
+        shard->has_left = true;
+    }
 }
 
-int shard_open(struct shard *shard, struct tn_node *node, uint32_t id, char *why, size_t why_size)
+/* Begins with an empty table, which the group fills from its checkpoint and its log. */
+static int open_group(struct shard *shard, char *why, size_t why_size)
 {
-    pthread_mutex_init(&shard->mutex, NULL);
+    table_free(shard->table);
     shard->table = table_new();
     if (shard->table == NULL) {
         snprintf(why, why_size, "%s", tn_strerror(TN_ERROR_NO_MEMORY));
@@ -145,13 +153,47 @@ int shard_open(struct shard *shard, struct tn_node *node, uint32_t id, char *why
         .load = load,
     };
     const struct tn_group_options options = {
-        .id = id,
+        .id = shard->id,
         .machines = &machine,
         .machines_count = 1,
+        .members = shard->members[0] != '\0' ? shard->members : NULL,
+        .on_members = on_members,
+        .data = shard,
         .spread_leaders = 1,
         .checkpoint_log_bytes = 16 * 1024 * 1024, /* the default is much disk for 16 groups */
     };
-    return tn_group_open(node, &options, &shard->group, why, why_size);
+    return tn_group_open(shard->node, &options, &shard->group, why, why_size);
+}
+
+int shard_open(struct shard *shard, struct tn_node *node, uint32_t id,
+               const struct placement *placement, char *why, size_t why_size)
+{
+    shard->node = node;
+    shard->id = id;
+    placement_members(placement, id, shard->members);
+    pthread_rwlock_init(&shard->group_lock, NULL);
+    pthread_mutex_init(&shard->mutex, NULL);
+    return open_group(shard, why, why_size);
+}
+
+void shard_reopen_if_left(struct shard *shard)
+{
+    if (!shard->has_left && shard->group != NULL) {
+        return;
+    }
+    pthread_rwlock_wrlock(&shard->group_lock);
+    tn_group_close(shard->group);
+    shard->group = NULL;
+    shard->has_left = false;
+    char why[512];
+    int error = open_group(shard, why, sizeof(why));
+    pthread_rwlock_unlock(&shard->group_lock);
+
+    /* The other shards go on, and the next call tries again. */
+    if (error != TN_OK && error != TN_ERROR_BUSY && error != shard->open_error) {
+        warnx("cannot open group %u again: %s", shard->id, why);
+    }
+    shard->open_error = error;
 }
 
 void shard_free(struct shard *shard)
@@ -159,7 +201,14 @@ void shard_free(struct shard *shard)
     table_free(shard->table);
 }
 
-bool shard_get(struct shard *shard, const char *key, char value[LINE_BYTES_MAX])
+/* ---- Requests -------------------------------------------------------------------------------- */
+
+uint32_t group_of_key(const char *key)
+{
+    return hash_key(key) % SHARDS_COUNT;
+}
+
+static bool copy_value(struct shard *shard, const char *key, char value[LINE_BYTES_MAX])
 {
     pthread_mutex_lock(&shard->mutex);
     const char *found = table_get(shard->table, key);
@@ -168,4 +217,33 @@ bool shard_get(struct shard *shard, const char *key, char value[LINE_BYTES_MAX])
     }
     pthread_mutex_unlock(&shard->mutex);
     return found != NULL;
+}
+
+int shard_get(struct shard *shard, const char *key, tn_time timeout_ns, char value[LINE_BYTES_MAX],
+              bool *is_found)
+{
+    int error = TN_ERROR_NOT_IN_GROUP;
+    pthread_rwlock_rdlock(&shard->group_lock);
+    if (shard->group != NULL) {
+        /* After this call, the table has each command that was committed before the request. */
+        struct tn_read_result result;
+        error = tn_group_read_wait(shard->group, TN_READ_LATEST, timeout_ns, &result);
+    }
+    *is_found = error == TN_OK && copy_value(shard, key, value);
+    pthread_rwlock_unlock(&shard->group_lock);
+    return error;
+}
+
+int shard_propose(struct shard *shard, const char *command,
+                  const struct tn_propose_options *options, char *answer, size_t answer_size,
+                  struct tn_proposal_result *result)
+{
+    int error = TN_ERROR_NOT_IN_GROUP;
+    pthread_rwlock_rdlock(&shard->group_lock);
+    if (shard->group != NULL) {
+        error = tn_group_propose_wait(shard->group, command, strlen(command), options, answer,
+                                      answer_size, result);
+    }
+    pthread_rwlock_unlock(&shard->group_lock);
+    return error;
 }

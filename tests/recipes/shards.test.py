@@ -37,18 +37,19 @@ def with_free_ports(text):
 
 
 class Member:
-    def __init__(self, command):
+    def __init__(self, command, home=SCRATCH):
+        self.home = home
         self.flags = shlex.split(command)[1:-1]
         self.name, self.port = self.flags[1], int(self.flags[-1])
         self.endpoint = f"127.0.0.1:{self.port}"
         self.tool_port = "127.0.0.1:%d" % tuple(cluster.free_ports(1))
-        self.log = SCRATCH / f"{self.name}.log"
+        self.log = home / f"{self.name}.log"
         self.start()
 
     def start(self, program=KV):
         with open(self.log, "a") as log:
             self.process = cluster.start([program, *self.flags, "--listen-client", self.tool_port],
-                                         cwd=SCRATCH, stderr=log)
+                                         cwd=self.home, stderr=log)
 
     def await_ready(self):
         def is_ready():
@@ -361,6 +362,50 @@ def wrong_options(a):
                 [run([KV, *words], cwd=SCRATCH)[0] for words in (
                     ["--help"], ["--wrong"], ["word"], ["--port", "65536"], ["--port", str(a.port)])
                  ] + [(SCRATCH / "default.tenure").exists()], [0, 2, 2, 2, 1, False])
+    lists = ["", "a,b", "a,b,a", "a,,b,c", "a,b," + "c" * 64, ",".join("abcdefghijklmnop")]
+    check_equal("a wrong list for --place is refused",
+                {run([KV, "--place", names], cwd=SCRATCH)[0] for names in lists}, {2})
+
+
+def holders(members, key):
+    return "".join(one.name for one in members if one.ask(f"get {key}") != "elsewhere")
+
+
+@GUIDE.tests("Place the example's groups")
+def placed_groups():
+    home = SCRATCH / "placed"
+    home.mkdir()
+    ports = cluster.free_ports(10)
+    peers = ",".join(f"{name}=127.0.0.1:{port}" for name, port in zip("abcde", ports))
+    option = GUIDE.inline("--place a,b,c,d,e")
+    members = [Member(f"kv --name {name} --peers {peers} {option} --port {port} &", home)
+               for name, port in zip("abcde", ports[5:])]
+    for member in members:
+        member.await_ready()
+    counters = Counters([member.endpoint for member in members], 2, pause=0.01)
+    counters.start()
+    assert counters.go_on(), counters.problems
+    keys = counters.keys[0]
+    check_equal("each group is on three members", [holders(members, key) for key in keys[:6]],
+                ["abc", "bcd", "cde", "ade", "abe", "abc"])
+
+    for old, new, expected in ("a", "d", "bcd"), ("d", "a", "abc"):
+        status, _, err = run([TENURE, "groups", "replace", "0", old, new, "--timeout", "60s",
+                              "--endpoints", members[1].tool_port])
+        assert status == 0, err
+        suite.check(f"group 0 moves from {old} to {new} under load, without a restart",
+                    wait_for(lambda: holders(members, keys[0]) == expected) and counters.go_on(),
+                    counters.problems)
+    counters.stop()
+    check_equal("the member that has returned has executed each request once",
+                [members[0].ask(f"get {own[0]}") for own in counters.keys],
+                [f"ok {counters.acknowledged[own[0]]}" for own in counters.keys])
+
+    outside_first = client.Client([members[4].endpoint, members[0].endpoint])
+    outside_first.ids[0], outside_first.sequences[0] = f"0-{2**40}", 0
+    check_equal("a try at a member outside of the group is no repetition",
+                outside_first.add(key_in(0, "new"), 1), 1)
+    check_equal("the members stop cleanly", [member.stop() for member in members], [0] * 5)
 
 
 def main():
@@ -377,6 +422,9 @@ def main():
     later_version(a, b, c)
     clients_through_restores(members)
     removal(a, c)
+    a.stop()
+    b.stop()
+    placed_groups()
 
 
 cluster.play(main, suite, SCRATCH)
