@@ -430,7 +430,7 @@ enum tn_checkpoint_obstacle {
 };
 
 /* Why a group has halted at this member. Until it is opened again, it executes nothing and does not
- * lead, and the node is not healthy. The member still votes. Proposals and reads end with
+ * lead. That affects tn_node_is_ready(). The member still votes. Proposals and reads end with
  * TN_ERROR_VERSION, or with TN_ERROR_DAMAGED for TN_HALT_AHEAD. A proposal that other members may
  * execute ends with TN_ERROR_UNKNOWN. */
 enum tn_halt {

@@ -585,9 +585,9 @@ TN_SIZED int tn_node_who(struct tn_node *node, const char *table, const char *na
  * waits for an operator, or a second member that waits for a third. It does not wait for a group
  * that moves to it, or to replay a group that is new here and has at most `window_slots` slots.
  *
- * A member is not ready while it stops, while a group is halted, stuck or damaged, or while its
- * key-value store can't serve. After a start it waits up to 60 s for your program to open the
- * groups that it has stored. */
+ * A member is not ready while it stops, a group is stuck or damaged, or its key-value store can't
+ * serve. Nor is it with a halted group, unless no member executes that, and it serves another one.
+ * After a start it waits up to 60 s for your program to open the groups that it has stored. */
 TN_EXPORT bool tn_node_is_ready(struct tn_node *node);
 
 enum tn_member_state {

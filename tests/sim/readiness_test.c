@@ -410,6 +410,30 @@ static void G3_a_group_on_other_members_blocks_no_vote(void **state)
     story_end(&story);
 }
 
+static void Z5_stuck_members_may_stop_one_at_a_time(void **state)
+{
+    (void)state;
+    make(3);
+    start(3);
+    story.world->processes[B].groups[0].is_stuck = true;
+    story.world->processes[C].groups[0].is_stuck = true;
+    write_values();
+    story_pass(&story, 2 * TN_EXECUTOR_STUCK_NS);
+    assert_int_equal(tn__replica_may_stop(replica_of(A)), 1U << B | 1U << C);
+
+    tn__world_crash(story.world, B, TN_SIM_DISK_PROCESS_ONLY, 0);
+    story_pass(&story, 10 * TN_SECOND);
+    assert_int_equal(tn__replica_may_stop(replica_of(A)), 0);
+
+    /* Now b is stuck within its replay. */
+    assert_int_equal(tn__world_start(story.world, B), TN_OK);
+    story.world->processes[B].groups[0].is_stuck = true;
+    story_pass(&story, 3 * TN_EXECUTOR_STUCK_NS);
+    assert_true(executed_at_b() < tn__replica_replay_end(tn__world_here(story.world, B, 0)));
+    assert_int_equal(tn__replica_may_stop(replica_of(A)), 1U << B | 1U << C);
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -422,6 +446,7 @@ int main(void)
         cmocka_unit_test(a_program_gets_a_minute_to_open_its_groups),
         cmocka_unit_test(the_founding_of_a_group_is_no_replay),
         cmocka_unit_test(Z5_a_member_that_has_begun_to_stop_does_not_count),
+        cmocka_unit_test(Z5_stuck_members_may_stop_one_at_a_time),
         cmocka_unit_test(a_member_that_loads_or_replays_knows_whether_the_others_serve),
         cmocka_unit_test(G3_a_new_member_is_ready_only_when_it_votes_in_each_log),
         cmocka_unit_test(G3_a_new_witness_is_not_ready_before_it_votes_in_a_group_without_a_leader),

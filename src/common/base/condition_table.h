@@ -45,6 +45,11 @@
         .checks = TN_CHECK_STORE, .fails = TN_FAILS_ITSELF | TN_FAILS_READS,                       \
         .effects = TN_EFFECT_ABSENT,                                                               \
         .alert = "TenureUnhealthy")                                                                \
+    /* It stands in for HALTED, which the member still reports: see node/replica/readiness.h. */   \
+    LOCAL(GROUP_HALTED, .name = "group_halted",                                                    \
+        .message = "{a group} has halted at all its connected members. The other groups go on",    \
+        .remedy = "correct the program, and restart its members one at a time",                    \
+        .alert = "TenureUnhealthy")                                                                \
     /* C5. All members show it. One whose store differs from a majority is HALTED, too. */         \
     LOCAL(STATE_DIFFERS, .name = "state_differs",                                                  \
         .message = "the data of {a group} at {a member} differs{ from that of a majority}",        \

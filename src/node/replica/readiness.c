@@ -7,6 +7,7 @@
 #include "node/replica/members/replica_placements.h"
 #include "node/replica/members/replica_seen.h"
 #include "node/replica/peers/replica_health.h"
+#include "node/replica/peers/replica_status.h"
 
 static tn__condition_set condition_if(enum tn__condition condition, bool holds)
 {
@@ -132,6 +133,45 @@ static tn__condition_set find_missing_votes(const struct tn__replica *replica)
     }
     return condition_if(TN_CONDITION_LACKS_LOG_VOTE,
                         tn__replica_group_without_vote(replica) != TN_NO_GROUP);
+}
+
+/* ---- Halted groups --------------------------------------------------------------------------- */
+
+/* A member that is down or starting does not count. Otherwise each restart of a rolling upgrade
+ * would make all other members unready. */
+static bool is_executed_elsewhere(const struct tn__replica_group *group, tn_time now)
+{
+    const struct tn__replica *replica = group->replica;
+    tn_member_set left = group->peers & replica->health.have_group_reports &
+                         ~replica->members.roster.witnesses &
+                         ~tn__replica_halted_members(group, now);
+    for (; left != 0; left &= left - 1) {
+        uint32_t member = (uint32_t)__builtin_ctz(left);
+        const struct tn__span report = tn__replica_group_report(replica, member);
+        if (tn__group_report_find(report, group->id).state == TN_GROUP_SOUND &&
+            (tn__replica_troubles(replica, member) & TN_TROUBLE_REPLAYING) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool tn__replica_serves_beside_halts(const struct tn__replica *replica, tn_time now)
+{
+    bool serves = false;
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        const struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        if (group->presence != TN__GROUP_HERE || group->executor == NULL) {
+            continue;
+        }
+        bool is_of_program = (group->id & TN_GROUP_ID_MAX) < TN_STORE_GROUP;
+        if (!tn__replica_has_halted(group, tn__replica_self(replica), now)) {
+            serves = serves || (is_of_program && !tn__replica_is_outside(group));
+        } else if (!is_of_program || is_executed_elsewhere(group, now)) {
+            return false;
+        }
+    }
+    return serves;
 }
 
 /* ---- All conditions -------------------------------------------------------------------------- */

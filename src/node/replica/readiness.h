@@ -14,7 +14,10 @@
  * Operators stop or replace the next member when this one is ready. So a member that is meant to
  * vote is ready only when it votes: in the cluster, in the cluster log, and in each open group on
  * all members. A follower, a held learner, and a second member that waits for a third are not meant
- * to vote. A group that moves to this member does not rely on it yet. Pure.
+ * to vote. A group that moves to this member does not rely on it yet.
+ *
+ * A halted group makes a member unready, so that clients go to one that executes the group. If no
+ * member does, that would only take the other groups out of service, too. Pure.
  */
 #ifndef TN_REPLICA_READINESS_H
 #define TN_REPLICA_READINESS_H
@@ -27,5 +30,9 @@ tn__condition_set tn__replica_conditions(const struct tn__replica *replica, tn_t
 
 /* The key of a group that causes TN_CONDITION_LACKS_LOG_VOTE; TN_NO_GROUP: there is none. */
 uint32_t tn__replica_group_without_vote(const struct tn__replica *replica);
+
+/* Does this member stay ready in spite of its halted groups? It must serve another group of the
+ * program. Each halted one must be a program's, and no connected member may execute it. */
+bool tn__replica_serves_beside_halts(const struct tn__replica *replica, tn_time now);
 
 #endif

@@ -9,6 +9,7 @@
 #include "node/runtime/group/group_name.h"
 #include "node/runtime/group/node_group_compare.h"
 #include "node/runtime/group/node_group_halt.h"
+#include "node/runtime/group/node_groups.h"
 #include "node/runtime/node_internal.h"
 #include "node/runtime/node_obstacles.h"
 #include "node/replica/durable/replica_budget.h"
@@ -57,10 +58,12 @@ static bool has(tn__condition_set conditions, enum tn__condition condition)
 
 /* ---- This member's own conditions ------------------------------------------------------------ */
 
-static void note_halt(const struct tn_node *node, struct tn__health_status *conditions)
+static void note_halt(const struct tn_node *node, tn_time now, struct tn__health_status *conditions)
 {
     const struct tn_group *group = tn__node_halted_group(node);
-    if (group != NULL) {
+    if (group != NULL && tn__replica_serves_beside_halts(node->replica, now)) {
+        note_cause(conditions, TN_CONDITION_GROUP_HALTED, tn__group_name(group->id).text);
+    } else if (group != NULL) {
         char cause[TN_WHY_BYTES_MAX];
         struct tn__text text;
         tn__text_init(&text, cause, sizeof(cause));
@@ -232,7 +235,7 @@ static void note_own(const struct tn_node *node, tn_time now, struct tn__health_
 {
     tn__condition_set found = tn__replica_conditions(node->replica, now);
     uint32_t own = tn__replica_troubles(node->replica, node->config.self);
-    note_halt(node, conditions);
+    note_halt(node, now, conditions);
     note_cause(conditions, TN_CONDITION_DISK_FAULT, tn__node_disk_fault(node));
     note_space(node, own, has(found, TN_CONDITION_DISK_FULL), conditions);
     note_votes(node, found, conditions);

@@ -196,12 +196,30 @@ static uint32_t find_replayed(const struct tn__calm_judge *judge, uint32_t group
     return members;
 }
 
+static uint32_t find_stalled(const struct tn__world *world, uint32_t group)
+{
+    uint32_t members = 0;
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        const struct tn__executor *executor = world->processes[i].groups[group].executor;
+        if (executor != NULL &&
+            (tn__executor_error(executor) == TN_ERROR_VERSION || tn__executor_is_stuck(executor))) {
+            members |= tn__truth_bit(world->processes[i].id);
+        }
+    }
+    return members;
+}
+
 static void judge_ready(struct tn__calm_judge *judge, const struct tn__sight *sight)
 {
     tn_node_id id = (tn_node_id)sight->word;
+    bool is_stalled = false;
+    for (uint32_t g = 0; g < judge->world->options.groups_count; g++) {
+        is_stalled = is_stalled || (find_stalled(judge->world, g) & tn__truth_bit(id)) != 0;
+    }
     for (uint32_t g = 0; g < judge->world->options.groups_count; g++) {
         uint32_t voters = tn__truth_group(judge->truth, g).log_voters;
-        uint32_t others = find_replayed(judge, g) & ~tn__truth_bit(id);
+        uint32_t only_voting = is_stalled ? find_stalled(judge->world, g) : 0;
+        uint32_t others = (find_replayed(judge, g) | only_voting) & ~tn__truth_bit(id);
         if ((voters & tn__truth_bit(id)) != 0 && !tn__truth_is_majority(others, voters)) {
             OBJECT("calm.ready",
                    "member %u may stop, and only %d others of %d voters have replayed log %u", id,

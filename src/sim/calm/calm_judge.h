@@ -6,7 +6,9 @@
  *   calm.alone   No member owns a lease or leads a group before the deadline that another program
  *                has seen, unless that program has given it up or closed its node.
  *   calm.ready   If a member may stop, a majority of each log's voters runs without it, and has
- *                executed all that it had stored as committed at its start.
+ *                executed all that it had stored as committed at its start. For the stop of a
+ *                member with a halted or stuck group, a voter at which that log has halted or is
+ *                stuck need only run.
  *
  * The judge keeps only the calls that are open, so its memory does not grow. */
 #ifndef TN_SIM_CALM_JUDGE_H

@@ -121,7 +121,7 @@ void tn__replica_follow_replays(struct tn__replica *replica)
 }
 
 /* Any follower may lag by a window. A group that moves here does not rely on this member yet. A
- * halted group has a condition of its own. */
+ * halted or stuck group has a condition of its own. */
 static bool does_replay_count(const struct tn__replica_group *group)
 {
     const struct tn__placement *placement = &group->placement;
@@ -129,7 +129,8 @@ static bool does_replay_count(const struct tn__replica_group *group)
                   tn__replica_replay_end(group) <= group->comparison.own.window_slots;
     bool is_learner = placement->version != 0 &&
                       (placement->voters >> tn__replica_self(group->replica) & 1U) == 0;
-    return !is_new && !is_learner && tn__executor_halted(group->executor) == TN_HALT_NONE;
+    return !is_new && !is_learner && tn__executor_halted(group->executor) == TN_HALT_NONE &&
+           !tn__executor_is_stuck(group->executor);
 }
 
 const struct tn__replica_group *tn__replica_replaying_group(const struct tn__replica *replica)

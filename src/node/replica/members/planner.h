@@ -80,6 +80,7 @@ struct tn__seen_group {
     tn_member_set only_copy;       /* X6: members that may have the only complete copy */
     tn_member_set unheard;         /* witnesses that have not sent their positions yet */
     tn_member_set slow_but_needed; /* slow voters that count as sound, as the quorum needs them */
+    tn_member_set halted;          /* in this group. Only a node that has it open knows them */
     tn_member_set stuck;           /* in a dry run: leaving members that can't leave */
 };
 
@@ -101,12 +102,14 @@ struct tn__seen {
     uint32_t closed_of_all; /* the same, among the groups on all members */
     bool has_store;         /* this member can open the key-value store */
 
-    tn_member_set unreported;  /* connected, and their first group report is still due */
-    tn_member_set unconfirmed; /* their disks are not known to have stored this roster */
-    tn_member_set fragile;     /* W3: a restart would find damage that needs a repair */
-    tn_member_set restarting;  /* in their restart wait */
-    tn_member_set unfit;       /* they have reported a serious condition (conditions.h) */
-    tn_member_set gone;        /* absent so long that others complete their removal */
+    tn_member_set unreported;   /* connected, and their first group report is still due */
+    tn_member_set unconfirmed;  /* their disks are not known to have stored this roster */
+    tn_member_set fragile;      /* W3: a restart would find damage that needs a repair */
+    tn_member_set restarting;   /* in their restart wait */
+    tn_member_set unfit;        /* they have reported a serious condition (conditions.h) */
+    tn_member_set stalled;      /* they have reported a halted or stuck group */
+    tn_member_set only_stalled; /* the `stalled` ones that are `unfit` for no other reason */
+    tn_member_set gone;         /* absent so long that others complete their removal */
     /* They were admitted, or their connection began or ended, some seconds ago. So they may be
      * starting. After its own start, this node counts all members. */
     tn_member_set starting;
@@ -271,7 +274,9 @@ struct tn__obstacle tn__plan_failed_successor(const struct tn__seen *seen,
 bool tn__plan_can_store(const struct tn__seen *seen, const struct tn__seen_group *group);
 
 /* Z5: the members that may stop now. Without any one of them, the others can still commit in each
- * log. `why` gets the reason for each other member, by its index. */
+ * log. A member with a halted or stuck group still votes. That counts only for the stop of another
+ * such member, so that they can be repaired one by one. `why` gets the reason for each other
+ * member, by its index. */
 tn_member_set tn__plan_may_stop(const struct tn__seen *seen,
                                 struct tn__obstacle why[TN_MEMBERS_MAX]);
 

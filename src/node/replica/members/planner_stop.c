@@ -110,6 +110,18 @@ static tn_member_set find_fit(const struct tn__seen *seen, const struct tn__seen
     return ~(seen->unfit | tn__unsound(group) | group->slow_but_needed);
 }
 
+/* The members with a halted or stuck group whose votes count for the stop of `member`. That must be
+ * such a member itself, and not the last voter that executes this group. */
+static tn_member_set find_counted_stalled(const struct tn__seen *seen,
+                                          const struct tn__seen_group *group, tn_member_set voters,
+                                          tn_member_set member)
+{
+    tn_member_set stalled = seen->only_stalled & ~(tn__unsound(group) | group->slow_but_needed);
+    tn_member_set executing = (find_fit(seen, group) | stalled) & voters &
+                              possible_leaders(seen->roster) & ~group->halted;
+    return (seen->stalled & member) != 0 && executing != member ? stalled : 0;
+}
+
 /* Is one of the members `fit` able to lead, and connected to a majority of such voters? */
 static bool has_leader(const struct tn__seen *seen, tn_member_set voters, tn_member_set fit)
 {
@@ -118,18 +130,20 @@ static bool has_leader(const struct tn__seen *seen, tn_member_set voters, tn_mem
 }
 
 /* Record the voters without which the others can't go on, once the vote of `changed` has changed.
- * That may be 0. Only the members in `fit` count, and only those in `concerned` are recorded. */
+ * That may be 0. Only members in `among` count, and only those in `concerned` are recorded. */
 static void need_voters(const struct tn__seen *seen, const struct tn__seen_group *group,
-                        tn_member_set changed, tn_member_set fit, tn_member_set concerned,
+                        tn_member_set changed, tn_member_set among, tn_member_set concerned,
                         struct tn__obstacle why[TN_MEMBERS_MAX])
 {
     tn_member_set voters = group->placement.voters ^ changed;
     for (tn_member_set left = voters & concerned; left != 0; left &= left - 1) {
         tn_member_set member = tn__first_member(left);
-        if (has_leader(seen, voters, fit & ~member)) {
+        tn_member_set counted =
+            (find_fit(seen, group) | find_counted_stalled(seen, group, voters, member)) & among;
+        if (has_leader(seen, voters, counted & ~member)) {
             continue;
         }
-        struct tn__obstacle reason = explain_need(seen, group, voters, fit, member);
+        struct tn__obstacle reason = explain_need(seen, group, voters, counted, member);
         if (changed != 0 && reason.kind == TN_OBSTACLE_TOO_FEW_VOTERS) {
             reason = tn__obstacle_of(seen, TN_OBSTACLE_TURN, scope_of(group), changed);
         }
@@ -160,11 +174,11 @@ static void need_for_group(const struct tn__seen *seen, const struct tn__seen_gr
         need(why, tn__first_member(left),
              tn__obstacle_of(seen, TN_OBSTACLE_ONLY_COPY, placement->key, left));
     }
-    need_voters(seen, group, 0, fit, TN_ALL_MEMBERS, why);
+    need_voters(seen, group, 0, TN_ALL_MEMBERS, TN_ALL_MEMBERS, why);
     for (tn_member_set left = upcoming.near | upcoming.blocked; left != 0; left &= left - 1) {
         tn_member_set member = tn__first_member(left);
-        need_voters(seen, group, member, fit, (member & upcoming.near) != 0 ? TN_ALL_MEMBERS : ~fit,
-                    why);
+        need_voters(seen, group, member, TN_ALL_MEMBERS,
+                    (member & upcoming.near) != 0 ? TN_ALL_MEMBERS : ~fit, why);
     }
     if (!is_applied(group)) {
         need(why, placement->voters | former, explain_unapplied(seen, group));
@@ -174,7 +188,7 @@ static void need_for_group(const struct tn__seen *seen, const struct tn__seen_gr
 static void need_for_leases(const struct tn__seen *seen, struct tn__obstacle why[TN_MEMBERS_MAX])
 {
     const struct tn__seen_group *cluster = &seen->cluster;
-    need_voters(seen, cluster, 0, seen->moved & find_fit(seen, cluster), TN_ALL_MEMBERS, why);
+    need_voters(seen, cluster, 0, seen->moved, TN_ALL_MEMBERS, why);
     if (!is_majority(seen->moved, cluster->placement.voters)) {
         need(why, seen->roster->leaving,
              tn__obstacle_of(seen, TN_OBSTACLE_LEASE_WAIT, TN_NO_GROUP, 0));

@@ -13,6 +13,7 @@
 #include "node/replica/members/seen.h"
 #include "node/replica/peers/replica_delays.h"
 #include "node/replica/peers/replica_health.h"
+#include "node/replica/peers/replica_status.h"
 #include "node/replica/replica_give_way.h"
 
 /* How long the roster must stay unchanged before the next voter also acts as a coordinator. */
@@ -118,7 +119,12 @@ struct tn__seen_group tn__replica_see_group(const struct tn__replica *replica,
     const struct tn__replica_group *here = tn__replica_here(replica, placement->key);
     bool is_erased = here == NULL && tn__replica_has_deleted(replica, placement->key);
     struct tn__own_log log;
-    return tn__seen_group(seen, placement, read_own_log(here, &log), is_erased);
+    struct tn__seen_group group =
+        tn__seen_group(seen, placement, read_own_log(here, &log), is_erased);
+    if (here != NULL && seen->stalled != 0) {
+        group.halted = tn__replica_halted_members(here, replica->now);
+    }
+    return group;
 }
 
 /* A damaged log can't take the key under which its group was founded anew (replica_foundings.c).

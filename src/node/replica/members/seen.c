@@ -23,6 +23,18 @@ static void see_disk(struct tn__seen *seen, tn_member_set member,
     }
 }
 
+static void see_stalls(struct tn__seen *seen, tn_member_set member,
+                       const struct tn__member_report *report)
+{
+    const uint32_t stalls = TN_TROUBLE_HALTED | TN_TROUBLE_STUCK;
+    if ((report->conditions & stalls) != 0) {
+        uint32_t other_effects = tn__troubles_effects(report->conditions & ~stalls);
+        bool votes = (other_effects & TN_EFFECT_ABSENT) == 0 && report->groups.count != 0;
+        seen->stalled |= member;
+        seen->only_stalled |= votes ? member : 0;
+    }
+}
+
 void tn__seen_add_member(struct tn__seen *seen, uint32_t place,
                          const struct tn__member_report *report)
 {
@@ -41,6 +53,7 @@ void tn__seen_add_member(struct tn__seen *seen, uint32_t place,
         seen->unfit |= member;
     }
     see_disk(seen, member, report);
+    see_stalls(seen, member, report);
 }
 
 /* ---- A log ----------------------------------------------------------------------------------- */

@@ -139,6 +139,15 @@ bool tn__replica_has_halted(const struct tn__replica_group *group, uint32_t memb
            (tn__replica_troubles(group->replica, member) & TN_TROUBLE_HALTED) != 0;
 }
 
+tn_member_set tn__replica_halted_members(const struct tn__replica_group *group, tn_time now)
+{
+    tn_member_set halted = 0;
+    for (uint32_t i = 0; i < group->replica->members.roster.count; i++) {
+        halted |= tn__replica_has_halted(group, i, now) ? tn__member_bit(i) : 0;
+    }
+    return halted;
+}
+
 /* ---- Lag ------------------------------------------------------------------------------------- */
 
 void tn__replica_watch_lag(struct tn__replica_group *group)

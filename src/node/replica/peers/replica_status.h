@@ -24,6 +24,7 @@ void tn__replica_report_halts(struct tn__replica *replica);
 
 /* Has the group halted at the member in this place? */
 bool tn__replica_has_halted(const struct tn__replica_group *group, uint32_t member, tn_time now);
+tn_member_set tn__replica_halted_members(const struct tn__replica_group *group, tn_time now);
 
 /* Handle a STATUS_QUERY or STATUS message. */
 void tn__replica_take_status(struct tn__replica_group *group, const struct tn_log_message *message);
