@@ -34,6 +34,16 @@ static bool is_shown(const struct tn__scanned_group *group)
     return id_of(group) != TN_CLUSTER_GROUP;
 }
 
+/* Each survivor may be ahead in another group. The one with the highest sum keeps most entries. */
+static uint64_t sum_kept(const struct tn__prefix_scan *scan)
+{
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < scan->groups_count; i++) {
+        sum += is_shown(&scan->groups[i]) ? scan->groups[i].kept : 0;
+    }
+    return sum;
+}
+
 static void show_group(const struct tn__scanned_group *group)
 {
     char name[32] = "the key-value store";
@@ -82,6 +92,31 @@ static void show_how_to_join(FILE *stream, const struct tn__node_record *record,
     }
 }
 
+/* Returns how many it has shown. */
+static uint32_t show_groups(const struct tn__prefix_scan *scan)
+{
+    uint32_t count = 0;
+    bool has_programs = false;
+    for (uint32_t i = 0; i < scan->groups_count; i++) {
+        if (is_shown(&scan->groups[i])) {
+            show_group(&scan->groups[i]);
+            count++;
+        }
+        has_programs = has_programs || id_of(&scan->groups[i]) < TN_STORE_GROUP;
+    }
+    if (count > 1) {
+        tn__cmd_print(stdout, "Sum of these log indexes: %llu\n",
+                      (unsigned long long)sum_kept(scan));
+    }
+    if (has_programs) {
+        tn__cmd_print(
+            stdout,
+            "\nIf the program stores its state outside the data directory, leave that in place\n"
+            "here. At the other members, move it aside, too.\n");
+    }
+    return count;
+}
+
 static void show(const struct tn__node_record *record, const struct tn__prefix_scan *scan)
 {
     const struct tn__roster *members = &record->members;
@@ -97,19 +132,7 @@ static void show(const struct tn__node_record *record, const struct tn__prefix_s
                           (members->voters >> i & 1U) != 0 ? ", votes" : "");
         }
     }
-    bool has_programs = false;
-    for (uint32_t i = 0; i < scan->groups_count; i++) {
-        if (is_shown(&scan->groups[i])) {
-            show_group(&scan->groups[i]);
-        }
-        has_programs = has_programs || id_of(&scan->groups[i]) < TN_STORE_GROUP;
-    }
-    if (has_programs) {
-        tn__cmd_print(
-            stdout,
-            "\nIf the program stores its state outside the data directory, leave that in place\n"
-            "here. At the other members, move it aside, too.\n");
-    }
+    uint32_t groups_count = show_groups(scan);
     if (scan->is_damaged) {
         tn__cmd_print(
             stdout,
@@ -136,9 +159,11 @@ static void show(const struct tn__node_record *record, const struct tn__prefix_s
     }
     tn__cmd_print(
         stdout, "\nRecover only if a majority of the members will never come back. Stop all\n"
-                "survivors first, and recover only the one with the highest log index.\n"
-                "You will lose the writes after that index, and all plain locks. Durable locks\n"
-                "and etcd's locks are keys with leases: they stay, as they were at that index.\n");
+                "survivors first, and recover only the one with the highest %s.\n"
+                "You will lose the writes after %s, and all plain locks. Durable locks\n"
+                "and etcd's locks are keys with leases: they stay, as they were at that index.\n",
+        groups_count > 1 ? "sum of log indexes" : "log index",
+        groups_count > 1 ? "each index" : "that index");
 }
 
 static json_t *json_of(const struct tn__node_record *record, const struct tn__prefix_scan *scan,
@@ -162,9 +187,10 @@ static json_t *json_of(const struct tn__node_record *record, const struct tn__pr
         }
     }
     int32_t own = tn__roster_find(members, (tn_node_id)record->node);
-    return json_pack("{s:s, s:o, s:o, s:b, s:b, s:b}", "name", members->names[own], "members",
-                     names, "groups", logs, "damaged", (int)scan->is_damaged, "recovered",
-                     (int)is_done, "has_witness", (int)(members->witnesses != 0));
+    return json_pack("{s:s, s:o, s:o, s:I, s:b, s:b, s:b}", "name", members->names[own], "members",
+                     names, "groups", logs, "slots_sum", (json_int_t)sum_kept(scan), "damaged",
+                     (int)scan->is_damaged, "recovered", (int)is_done, "has_witness",
+                     (int)(members->witnesses != 0));
 }
 
 bool tn__tool_is_sure(const char *question)
