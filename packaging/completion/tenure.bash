@@ -58,7 +58,7 @@ _tenure() {
         ;;
     recover) options="--yes --json --help --version" ;;
     version) options="--json --help --version" ;;
-    log) options="--group --from --json --help --version" ;;
+    log) options="--group --from --values --json --help --version" ;;
     esac
     if [[ $options == *-user* ]]; then
         options+=" --password-file --cluster-key-file"

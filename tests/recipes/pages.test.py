@@ -62,6 +62,7 @@ TITLES_WITHOUT_RECIPE = {
     ],
     "guides/upgrade_commands.md": [
         "Add or retire a machine",  # tests/node/group_files_test.c and promises_change_test.c
+        "If a command crashes the program",  # tests/cluster/faults/one_shard.test.py
     ],
     "guides/replace_member.md": [
         "A single server without a backup",  # no command; its warning: log_levels.test.py

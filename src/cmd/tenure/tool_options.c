@@ -172,7 +172,9 @@ static const struct tn__flags_command command_table[] = {
          .epilogue = "DIR is the data directory of the member that goes on. It must "
                      "not run.\n\nEach log is kept up to its first gap. Before it asks, the "
                      "command shows the\nlast log index that it keeps, and how many later "
-                     "entries it drops.\n\n" TOKENS_RISE},
+                     "entries it drops. Of several\nsurvivors, choose the one with the highest log "
+                     "index. With several groups,\nchoose the one with the highest sum of them, "
+                     "which the command shows.\n\n" TOKENS_RISE},
     [TN_TOOL_BACKUP] =
         {.name = "backup",
          .arguments = "FILE | --all-groups FOLDER | --verify FILE...",
@@ -188,7 +190,8 @@ static const struct tn__flags_command command_table[] = {
              "run are read, and no server is asked.\n\n"
              "With --group the file has the state of that group of a program that embeds\n"
              "a member, with its files. --all-groups saves one group after the other, and not\n"
-             "the store. Each group must be on one of the endpoints.\n\n"
+             "the store. Each group must be on one of the endpoints. With --serializable, both\n"
+             "also save a group that has halted or has lost its quorum.\n\n"
              "A complete backup replaces a FILE or FOLDER that is empty, or has an earlier\n"
              "backup of the same cluster. FILE may be a named pipe, a device, or - for\n"
              "standard output. With --verify, - is standard input, and FILE may be a FOLDER.\n"},
@@ -237,7 +240,8 @@ static const struct tn__flags_command command_table[] = {
                      .arguments_max = 2,
                      .epilogue =
                          "list shows the groups, dump prints each record, verify checks every "
-                         "byte.\nStatus: 0 whole, 1 damaged or not readable, 2 wrong "
+                         "byte.\nWith --values, dump shows what a state machine gets. That may "
+                         "include secrets.\nStatus: 0 whole, 1 damaged or not readable, 2 wrong "
                          "usage.\n"},
     [TN_TOOL_VERSION] = {.name = "version",
                          .arguments = "",
@@ -684,6 +688,8 @@ static const struct tn__flag option_table[] = {
     TN_FLAG(SWITCH, "all-groups", "save each group of a program, into a folder",
             .commands = ON(TN_TOOL_BACKUP)),
     TN_FLAG(NUMBER, "from", "dump: only slots from this one on", .argument = "SLOT",
+            .commands = ON(TN_TOOL_LOG)),
+    TN_FLAG(SWITCH, "values", "dump: also show the bytes of each value",
             .commands = ON(TN_TOOL_LOG)),
     TN_FLAG(TEXT, "user",
             "user of the store, if its authentication is on. The\npassword is asked for if it is "

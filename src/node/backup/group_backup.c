@@ -183,13 +183,13 @@ static int close_destination(struct destination *to, int error, char *why, size_
 
 /* ---- From a running group -------------------------------------------------------------------- */
 
-int tn__group_backup_write(struct tn_group *group, tn_time timeout_ns,
+int tn__group_backup_write(struct tn_group *group, enum tn_read_kind kind, tn_time timeout_ns,
                            const struct tn__backup_output *output, uint64_t *slot,
                            struct tn__text *why)
 {
     struct tn__group_export state;
     struct writer writer = {.state = &state, .group = group, .output = output};
-    int error = tn__group_export_open(group, timeout_ns, &state, why);
+    int error = tn__group_export_open(group, kind, timeout_ns, &state, why);
     if (error == TN_OK) {
         error = write_backup(&writer, why);
         tn__group_export_close(group, &state);
@@ -210,7 +210,8 @@ int tn_group_backup(struct tn_group *group, const char *path, tn_time timeout_ns
     }
     int error = open_destination(&to, path);
     if (error == TN_OK) {
-        error = tn__group_backup_write(group, timeout_ns, &to.output, slot, &to.why);
+        error =
+            tn__group_backup_write(group, TN_READ_LATEST, timeout_ns, &to.output, slot, &to.why);
     }
     tn__group_release(group);
     return close_destination(&to, error, why, why_size);

@@ -232,8 +232,7 @@ def several_files(folder, store):
         expect(f"restore_of_{name}", tool("restore", *paths, "--data-dir", data), 1, words)
         equal(f"restore_of_{name}_makes_no_directory", neighbours(data), [])
     for words in (["x", "y"], ["--all-groups", "-"], ["--all-groups", "--group", "1", "x"],
-                  ["--all-groups", "--data-dir", "y", "x"], ["--all-groups", "--list", "x"],
-                  ["--all-groups", "--serializable", "x"], ["--group", "1", "--serializable", "x"]):
+                  ["--all-groups", "--data-dir", "y", "x"], ["--all-groups", "--list", "x"]):
         expect(f"wrong_usage: {' '.join(words)}", tool("backup", *words), 2)
 
 

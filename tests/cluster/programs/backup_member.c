@@ -1,5 +1,5 @@
-/* A member for group_backup.test.py. Each line of input is a command, and gets one line: an error
- * name and a text. Its machines count their values:
+/* A member for support/group_member.py. Each line of input is a command, and gets one line: an
+ * error name and a text. Its machines count their values:
  *
  *   group 0   machine 1 in the files ./state ("SLOT COUNT") and ballast; machine 2 as data
  *   group 1   machine 3 with save()
@@ -56,9 +56,18 @@ static unsigned long long last_slot, stored_slot;
 static _Atomic bool is_pinned;
 static _Atomic bool names_files = true;
 
+/* What a bad value, one that is not empty, does to a group: 'h' halts it, and 'c' crashes. */
+static _Atomic char traps[3];
+
 static int execute(void *data, const struct tn_execution *execution)
 {
     (void)data;
+    if (execution->bytes_count > 0 && traps[execution->group] == 'c') {
+        raise(SIGKILL);
+    }
+    if (execution->bytes_count > 0 && traps[execution->group] == 'h') {
+        return TN_EXECUTE_UNKNOWN;
+    }
     counts[execution->machine] += 1;
     last_slot = execution->machine == 1 ? execution->slot : last_slot;
     return TN_EXECUTED;
@@ -247,6 +256,22 @@ static int add(void)
     return error;
 }
 
+/* trap GROUP halt|crash */
+static int set_trap(void)
+{
+    traps[number(1)] = words[2][0];
+    return TN_OK;
+}
+
+/* bad GROUP MACHINE */
+static int add_bad_value(void)
+{
+    const char value[] = "fee \"9\" \\ \033[2J\n\0\x9b";
+    const struct tn_propose_options to = {.machine = (uint32_t)number(2),
+                                          .timeout_ns = 30 * TN_SECOND};
+    return tn_group_propose_wait(groups[number(1)], value, sizeof(value) - 1, &to, NULL, 0, NULL);
+}
+
 /* read GROUP SECONDS */
 static int read_counts(void)
 {
@@ -286,19 +311,12 @@ static int run_command(char *line)
     static const struct {
         const char *name;
         int (*run)(void);
-    } commands[] = {{"load", switch_load},
-                    {"fault", set_fault},
-                    {"start", start},
-                    {"open", open_group},
-                    {"close", close_group},
-                    {"add", add},
-                    {"read", read_counts},
-                    {"pinned", show_pinned},
-                    {"backup", backup},
-                    {"pack", pack},
-                    {"restore", restore},
-                    {"pin", set_names_files},
-                    {"first", set_first_machine}};
+    } commands[] = {
+        {"load", switch_load},   {"fault", set_fault},     {"start", start},
+        {"open", open_group},    {"close", close_group},   {"add", add},
+        {"trap", set_trap},      {"bad", add_bad_value},   {"read", read_counts},
+        {"pinned", show_pinned}, {"backup", backup},       {"pack", pack},
+        {"restore", restore},    {"pin", set_names_files}, {"first", set_first_machine}};
     line[strcspn(line, "\n")] = text[0] = '\0';
     for (words_count = 0; line != NULL && words_count < 8; words_count++) {
         words[words_count] = strsep(&line, " ");

@@ -370,13 +370,8 @@ static void print_saved(const struct tn__tool *tool, const char *path, const cha
     }
 }
 
-static int finish(struct tn__tool *tool, struct tn__output *output, const char *path)
+bool tn__backup_warn_if_stale(const struct tn__tool *tool)
 {
-    struct tn__backup_head head;
-    int status = tn__output_finish(output, &head);
-    if (status != TN_CMD_DONE) {
-        return status;
-    }
     bool may_be_stale = tn__flag_switch(&tool->options, "serializable");
     if (may_be_stale) {
         tn__cmd_print(stderr,
@@ -384,7 +379,17 @@ static int finish(struct tn__tool *tool, struct tn__output *output, const char *
                       "state, which no quorum has confirmed\n",
                       tn__journal_stderr(TN_LEVEL_WARNING));
     }
-    print_saved(tool, path, output->name, &head, output->bytes, may_be_stale);
+    return may_be_stale;
+}
+
+static int finish(struct tn__tool *tool, struct tn__output *output, const char *path)
+{
+    struct tn__backup_head head;
+    int status = tn__output_finish(output, &head);
+    if (status != TN_CMD_DONE) {
+        return status;
+    }
+    print_saved(tool, path, output->name, &head, output->bytes, tn__backup_warn_if_stale(tool));
     return TN_CMD_DONE;
 }
 
@@ -448,10 +453,6 @@ static const char *find_misuse(const struct tn__tool *tool)
     }
     if (has_directory && (is_for_group(tool) || is_for_all)) {
         return "only the running program can save a group: leave out --data-dir";
-    }
-    if (tn__flag_switch(options, "serializable") && (is_for_group(tool) || is_for_all)) {
-        return "--serializable saves only the key-value store, and a group's backup needs a "
-               "quorum: leave out either --serializable, or --group and --all-groups";
     }
     if (is_for_all && tn__flag_given(options, "group")) {
         return "give either --group or --all-groups";

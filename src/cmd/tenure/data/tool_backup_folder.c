@@ -353,6 +353,13 @@ static int check_replaceable(const struct tn__folder *folder)
                                             : "and no valid list " TN_FOLDER_LIST);
         }
     }
+    if (status == TN_CMD_DONE && has_list &&
+        tn__flag_switch(&folder->tool->options, "serializable")) {
+        status = tn__tool_fail(folder->tool, TN_CMD_FAILED, "output",
+                               "%s has a backup, and --serializable replaces none, because the "
+                               "member's state may be older. Name a new folder",
+                               folder->name);
+    }
     json_decref(checksums);
     json_decref(names);
     return status;

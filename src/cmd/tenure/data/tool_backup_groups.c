@@ -15,11 +15,19 @@
 #include "node/runtime/cluster_name.h"
 
 #define GROUP_PATH "/v1/groups/backup"
+#define WITHOUT_QUORUM                                                                             \
+    "If a group has halted or a quorum is lost, --serializable saves a member's own state under "  \
+    "a new name. That may lack the latest writes"
+
+static bool is_serializable(const struct tn__tool *tool)
+{
+    return tn__flag_switch(&tool->options, "serializable");
+}
 
 /* ---- One group ------------------------------------------------------------------------------- */
 
 struct group_request {
-    char body[64];
+    char body[96];
     struct tn__text *reasons; /* why each endpoint has not sent the backup */
 };
 
@@ -88,6 +96,9 @@ static int report_unsaved(struct tn__tool *tool, uint32_t group, json_t *refusal
     if (refusal != NULL ? !is_denied : !is_late) {
         add_members(tool, group, &text);
     }
+    if (!is_denied && !is_serializable(tool) && (refusal != NULL || is_late)) {
+        tn__text_add(&text, WITHOUT_QUORUM ". ");
+    }
     tn__text_add(&text, "%s", reasons);
     if (refusal == NULL) {
         return tn__tool_fail(tool, is_late ? TN_TOOL_TIMEOUT : TN_CMD_FAILED,
@@ -106,8 +117,9 @@ int tn__backup_fetch_group(struct tn__tool *tool, uint32_t group, struct tn__out
     tn__text_init(&text, reasons, sizeof(reasons));
     /* The member gives up before this command does, so that its reason arrives. */
     tn_time wait = tn__smaller(tool->caller.timeout, 3600 * TN_SECOND) / 10 * 9;
-    (void)snprintf(own.body, sizeof(own.body), "{\"group\":%u,\"wait_ms\":%u}", group,
-                   (unsigned)(wait / TN_MILLISECOND + 1));
+    (void)snprintf(own.body, sizeof(own.body), "{\"group\":%u,\"wait_ms\":%u%s}", group,
+                   (unsigned)(wait / TN_MILLISECOND + 1),
+                   is_serializable(tool) ? ",\"serializable\":true" : "");
     const struct tn__call_request request = {
         .path = GROUP_PATH,
         .end = tn__clock_now() + tool->caller.timeout * tool->caller.nodes_count,
@@ -168,7 +180,12 @@ static int add_open_groups(struct tn__tool *tool, uint8_t *presence)
 static int find_groups(struct tn__tool *tool, uint8_t presence[TN_GROUP_ID_MAX + 1])
 {
     json_t *groups = json_array();
-    int status = tn__tool_fetch_group_members(tool, 0, TN_LIST_LINEARIZABLE, groups);
+    int status = tn__tool_fetch_group_members(
+        tool, 0, is_serializable(tool) ? TN_LIST_LOCAL : TN_LIST_LINEARIZABLE, groups);
+    if (status != TN_CMD_DONE && !is_serializable(tool)) {
+        tn__cmd_print(stderr, "%stenure: nothing was saved. " WITHOUT_QUORUM "\n",
+                      tn__journal_stderr(TN_LEVEL_ERROR));
+    }
     status = status == TN_CMD_DONE ? add_open_groups(tool, presence) : status;
     for (size_t i = 0; i < json_array_size(groups); i++) {
         const json_t *group = json_array_get(groups, i);
@@ -236,10 +253,12 @@ static void print_saved(const struct tn__tool *tool, const char *path, json_t *s
                       "on each member. This backup has %zu\n",
                       tn__journal_stderr(TN_LEVEL_WARNING), TN_GROUPS_MAX, count);
     }
+    bool may_be_stale = tn__backup_warn_if_stale(tool);
     if (tool->json) {
-        tn__tool_print(json_pack("{s:s, s:I, s:O, s:b, s:s*}", "folder", path, "bytes", bytes,
+        tn__tool_print(json_pack("{s:s, s:I, s:O, s:b, s:s*, s:o*}", "folder", path, "bytes", bytes,
                                  "groups", saved, "store_not_included", has_store, "cluster",
-                                 cluster->text[0] != '\0' ? cluster->text : NULL));
+                                 cluster->text[0] != '\0' ? cluster->text : NULL, "may_be_stale",
+                                 may_be_stale ? json_true() : NULL));
         return;
     }
     tn__progress_bytes(size, sizeof(size), (uint64_t)bytes);

@@ -92,6 +92,9 @@ enum tn__answer_verdict tn__backup_judge(const struct tn__call_answer *answer,
 /* Read the lines of the backup that the current endpoint has begun to send. */
 int tn__backup_receive(struct tn__tool *tool, const struct tn__backup_sink *sink, bool is_of_group);
 
+/* After a backup with --serializable, print a warning and return true. */
+bool tn__backup_warn_if_stale(const struct tn__tool *tool);
+
 /* Download a backup from a tenure server, or a snapshot from an etcd server. This function does not
  * verify the downloaded data. */
 int tn__backup_fetch(struct tn__tool *tool, const struct tn__backup_sink *sink);

@@ -20,6 +20,8 @@
 #include "paxos/disk/node_file.h"
 #include "cmd/common/cmd_table.h"
 #include "paxos/disk/wal_scan.h"
+#include "cmd/tenure/calls/tool_store.h"
+#include "node/replica/apply/log_envelope.h"
 
 struct log_segment {
     uint64_t batches;
@@ -42,6 +44,7 @@ struct log_view {
     struct tn__tool *tool;
     struct tn__wal_scan scan;
     bool dump;
+    bool shows_values;
     bool any_group;
     uint32_t group;
     uint64_t from;
@@ -185,6 +188,45 @@ static json_t *ballot_json(const struct tn_log_ballot *ballot)
                      (int)ballot->node, "restart_word", (json_int_t)ballot->restart_word);
 }
 
+/* What a state machine gets of an entry. Bytes that begin with no known envelope are shown whole,
+ * with the machine 0. */
+struct shown_value {
+    uint32_t machine;
+    struct tn__span bytes;
+};
+
+/* False: the entry of the record with this index has no value to show. */
+static bool find_value(const struct log_view *view, uint32_t index, struct shown_value *value)
+{
+    const struct tn_log_value *stored = &view->entries[index].value;
+    const uint8_t *bytes = view->values[index];
+    if (!view->shows_values || stored->kind != TN_LOG_VALUE_PAYLOAD || bytes == NULL) {
+        return false;
+    }
+    struct tn__log_envelope envelope;
+    uint32_t length = tn__log_envelope_read(&envelope, bytes, stored->bytes);
+    *value = (struct shown_value){.machine = length > 0 ? envelope.machine : 0,
+                                  .bytes = {bytes + length, stored->bytes - length}};
+    return true;
+}
+
+/* Only printable ASCII reaches the terminal, and the exact bytes can be read back from it. */
+static void print_value(struct shown_value value)
+{
+    printf("      machine %u: \"", value.machine);
+    for (size_t i = 0; i < value.bytes.count; i++) {
+        uint8_t byte = value.bytes.at[i];
+        if (byte == '"' || byte == '\\') {
+            printf("\\%c", byte);
+        } else if (byte >= ' ' && byte <= '~') {
+            putchar(byte);
+        } else {
+            printf("\\x%02x", byte);
+        }
+    }
+    printf("\"\n");
+}
+
 static json_t *entry_json(const struct tn_log_entry *entry)
 {
     json_t *object =
@@ -215,9 +257,17 @@ static void dump_json(const struct log_view *view, const struct tn__wal_batch_he
 {
     json_t *entries = json_array();
     for (uint32_t i = 0; i < record->count; i++) {
-        if (view->entries[i].slot >= view->from) {
-            json_array_append_new(entries, entry_json(&view->entries[i]));
+        if (view->entries[i].slot < view->from) {
+            continue;
         }
+        struct shown_value value;
+        json_t *entry = entry_json(&view->entries[i]);
+        if (find_value(view, i, &value)) {
+            json_object_set_new(entry, "machine", json_integer(value.machine));
+            json_object_set_new(entry, "data",
+                                tn__json_encode((const char *)value.bytes.at, value.bytes.count));
+        }
+        json_array_append_new(entries, entry);
     }
     tn__tool_print(json_pack("{s:I, s:I, s:I, s:b, s:I, s:I, s:s, s:o, s:I, s:I, s:o}", "segment",
                              (json_int_t)place.segment, "offset", (json_int_t)place.offset, "batch",
@@ -248,10 +298,15 @@ static void dump_text(const struct log_view *view, const struct tn__wal_batch_he
         (unsigned long long)record->committed);
     for (uint32_t i = 0; i < record->count; i++) {
         const struct tn_log_entry *entry = &view->entries[i];
-        if (entry->slot >= view->from) {
-            printf("    slot %llu %s, %u bytes, digest %08x\n", (unsigned long long)entry->slot,
-                   value_name(entry->value.kind), (unsigned)entry->value.bytes,
-                   (unsigned)entry->value.digest);
+        if (entry->slot < view->from) {
+            continue;
+        }
+        struct shown_value value;
+        printf("    slot %llu %s, %u bytes, digest %08x\n", (unsigned long long)entry->slot,
+               value_name(entry->value.kind), (unsigned)entry->value.bytes,
+               (unsigned)entry->value.digest);
+        if (find_value(view, i, &value)) {
+            print_value(value);
         }
     }
 }
@@ -471,6 +526,7 @@ int tn__tool_log(struct tn__tool *tool)
     } else {
         view->tool = tool;
         view->dump = dump;
+        view->shows_values = tn__flag_switch(options, "values");
         view->any_group = !tn__flag_given(options, "group");
         view->group = (uint32_t)tn__flag_number(options, "group");
         view->from = tn__flag_number(options, "from");

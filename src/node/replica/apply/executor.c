@@ -99,6 +99,9 @@ struct tn_execution tn__executor_execution(struct tn__executor *executor,
                                            const struct tn__log_envelope *envelope, uint64_t slot,
                                            const uint8_t *bytes, size_t count)
 {
+    if (executor->mark != NULL) {
+        atomic_store_explicit(executor->mark, slot, memory_order_relaxed);
+    }
     return (struct tn_execution){
         .group = executor->options.group,
         .machine = envelope->machine,

@@ -297,6 +297,7 @@ struct tn__executor {
     uint32_t retries;   /* of the next slot */
     int retry_result;   /* what execute() has returned last; valid while `retries` is not 0 */
     bool has_used_disk; /* the last tn__executor_run() has saved, sent or loaded a checkpoint */
+    _Atomic uint64_t *mark; /* gets the slot before execute(); NULL: none (execution_mark.h) */
     tn_time delay;
     tn_time retry_at;
     tn_time failing_since;        /* the first retry began then; valid once it has failed, too */
@@ -568,7 +569,8 @@ struct tn__executor_item *tn__executor_item_at(struct tn__executor_place *place)
 /* Can a checkpoint be made of all machines [any]? */
 bool tn__executor_saves_all(const struct tn__executor *executor);
 
-/* What the machine gets for a value, but for the fields about this member's call. */
+/* Begin an execution: set the mark, and return what the machine gets for the value, but for the
+ * fields about this member's call. */
 struct tn_execution tn__executor_execution(struct tn__executor *executor,
                                            const struct tn__log_envelope *envelope, uint64_t slot,
                                            const uint8_t *bytes, size_t count);
@@ -592,7 +594,7 @@ enum tn__export_verdict tn__executor_may_export(void *context, uint64_t above);
 int tn__executor_export(void *context, uint64_t random, struct tn_files *files, tn__file *file);
 void tn__executor_unpin_files(void *context);
 /* Make an export for a backup, between two runs. Errors: TN_ERROR_BUSY (try again), those of
- * tn__executor_export(). */
+ * tn__executor_export(), that of a halt after which the state is not this log's. */
 int tn__executor_begin_backup(struct tn__executor *executor, uint64_t random,
                               struct tn_files *files, tn__file *file);
 /* The backup has read the files [any]. Wake the executor, which then calls the second function. */

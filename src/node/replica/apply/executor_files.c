@@ -90,9 +90,9 @@ static int pin_files(struct tn__executor *executor, struct tn_files *files)
     return error;
 }
 
-enum tn__export_verdict tn__executor_may_export(void *context, uint64_t above)
+/* The verdict of tn__executor_may_export(), apart from a halt. */
+static enum tn__export_verdict judge_export(const struct tn__executor *executor, uint64_t above)
 {
-    const struct tn__executor *executor = context;
     if (executor->state.level < TN_FEATURE_MACHINE_FILES) {
         return TN_EXPORT_NOT_NEEDED;
     }
@@ -101,9 +101,15 @@ enum tn__export_verdict tn__executor_may_export(void *context, uint64_t above)
     }
     uint64_t log_end = tn__larger(executor->state.slot, atomic_load(&executor->files.log_end));
     bool is_whole = executor->run.machines == 0 && executor->ahead_upto <= log_end &&
-                    tn__executor_halted(executor) == TN_HALT_NONE &&
                     tn__executor_saves_all(executor);
     return is_whole && executor->state.slot > above ? TN_EXPORT_POSSIBLE : TN_EXPORT_IMPOSSIBLE;
+}
+
+enum tn__export_verdict tn__executor_may_export(void *context, uint64_t above)
+{
+    enum tn__export_verdict verdict = judge_export(context, above);
+    bool has_halted = tn__executor_halted(context) != TN_HALT_NONE;
+    return verdict == TN_EXPORT_POSSIBLE && has_halted ? TN_EXPORT_IMPOSSIBLE : verdict;
 }
 
 int tn__executor_export(void *context, uint64_t random, struct tn_files *files, tn__file *file)
@@ -121,8 +127,15 @@ int tn__executor_export(void *context, uint64_t random, struct tn_files *files, 
 int tn__executor_begin_backup(struct tn__executor *executor, uint64_t random,
                               struct tn_files *files, tn__file *file)
 {
+    int halt = tn__executor_error(executor);
+    if (halt != TN_OK && halt != TN_ERROR_VERSION) { /* else the state is that before the halt */
+        return halt;
+    }
+    if (tn__executor_missing_machine(executor) != 0) {
+        return TN_ERROR_NOT_FOUND;
+    }
     if (executor->files.pinned != 0 || executor->ahead_upto > executor->state.slot ||
-        tn__executor_may_export(executor, 0) != TN_EXPORT_POSSIBLE) {
+        judge_export(executor, 0) != TN_EXPORT_POSSIBLE) {
         return TN_ERROR_BUSY;
     }
     int error = tn__executor_export(executor, random, files, file);

@@ -30,6 +30,7 @@
 #include "common/node_base/prefetch.h"
 #include "node/runtime/group/node_group_cause.h"
 #include "node/runtime/group/node_group_covered.h"
+#include "node/runtime/group/node_group_export.h"
 #include "node/runtime/group/node_group_halt.h"
 #include "common/os/clock.h"
 #include "common/node_os/memory.h"
@@ -143,7 +144,9 @@ static tn_time run_group(struct tn_group *group, tn_time now)
     tn_node_id leader;
     uint64_t version = tn__executor_leader(group->executor, &leader);
     tn_time begun_at = tn__clock_now();
+    tn__execution_mark_expire(group, begun_at);
     tn_time due = tn__executor_run(group->executor, now, ENTRIES_AT_ONCE);
+    tn__execution_mark_clear(group);
     executed = tn__executor_executed(group->executor) - executed;
     if (executed > 0) { /* two looks at the clock for all these values */
         tn_time took = tn__clock_now() - begun_at;
@@ -155,6 +158,9 @@ static tn_time run_group(struct tn_group *group, tn_time now)
     tn__group_record_stall(group, was_stuck);
     tn__group_report_covered(group);
     tn__group_report_halt(group);
+    if (tn__executor_halted(group->executor) != TN_HALT_NONE) {
+        tn__group_export_halted(group);
+    }
     bool may_lead =
         group->on_leadership != NULL && tn__executor_leader(group->executor, &leader) != version;
     if ((tn__executor_tells(group->executor) || may_lead) && !atomic_exchange(&group->told, true)) {

@@ -288,6 +288,7 @@ static int open_group(struct tn_node *node, const struct tn_group_options *optio
         error = tn__group_recover(made, options, why, why_size);
     }
     if (error == 0) {
+        tn__execution_mark_open(made);
         tn__group_report_halt(made); /* the applier may never run a group that has halted already */
         error = tn__node_call(node, open_on_loop, made, true);
     }
@@ -403,6 +404,7 @@ void tn__group_free(struct tn_group *group)
         tn__executor_close(group->executor); /* what was committed while the group was closed */
         tn__executor_free(group->executor);
     }
+    tn__execution_mark_close(group);
     tn__callback_monitor_remove(group);
     tn__block_list_drop(&group->held);
     if (group->log_memory != NULL) {

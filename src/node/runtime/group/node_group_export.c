@@ -68,6 +68,7 @@ void tn__group_await_release(struct tn_group *group)
 struct attempt {
     struct tn_group *group;
     struct tn__group_export *state;
+    enum tn_read_kind kind;
     uint64_t random;
     int error;
     char failure[TN_WHY_BYTES_MAX + 1]; /* which machine has caused the error, and why; or "" */
@@ -87,7 +88,7 @@ static int prepare_on_loop(struct tn_node *node, void *argument)
     return error;
 }
 
-/* The callback of a linearizable read. It runs on the applier, between two batches of entries. */
+/* The callback of a read. It runs on the applier, between two batches of entries. */
 static void export_on_applier(void *data, const struct tn_read_result *result)
 {
     struct attempt *attempt = data;
@@ -111,11 +112,43 @@ static tn_time time_until(tn_time deadline)
     return now < deadline ? deadline - now : 1;
 }
 
+void tn__group_export_halted(struct tn_group *group)
+{
+    void *attempt = atomic_exchange(&group->halted_export, NULL);
+    if (attempt != NULL) {
+        export_on_applier(attempt, &(struct tn_read_result){.error = TN_OK});
+    }
+}
+
+/* A halted group answers no read, so its applier gets the attempt directly. The applier and this
+ * thread both try to take it out of `halted_export`. TN_OK: the applier has taken it. */
+static int give_to_applier(struct attempt *attempt, tn_time deadline)
+{
+    struct tn_group *group = attempt->group;
+    void *expected = NULL;
+    if (!atomic_compare_exchange_strong(&group->halted_export, &expected, attempt)) {
+        return TN_ERROR_BUSY;
+    }
+    (void)tn__node_call(group->node, wake_on_loop, group, true); /* it fails if the node stops */
+    while (atomic_load(&group->halted_export) == attempt && !tn__group_is_closing(group) &&
+           tn__clock_awake() < deadline) {
+        (void)nanosleep(&(struct timespec){.tv_nsec = (long)TN_MILLISECOND}, NULL);
+    }
+    expected = attempt;
+    if (!atomic_compare_exchange_strong(&group->halted_export, &expected, NULL)) {
+        return TN_OK;
+    }
+    return tn__group_is_closing(group) ? TN_ERROR_CLOSED : TN_ERROR_TIMEOUT;
+}
+
 static int open_export(struct attempt *attempt, tn_time deadline)
 {
     tn__completion_init(&attempt->ended);
-    int error = tn_group_read(attempt->group, TN_READ_LATEST, time_until(deadline),
+    int error = tn_group_read(attempt->group, attempt->kind, time_until(deadline),
                               export_on_applier, attempt);
+    if (error == TN_ERROR_VERSION && attempt->kind == TN_READ_STALE) {
+        error = give_to_applier(attempt, deadline);
+    }
     if (error == TN_OK) {
         tn__completion_wait(&attempt->ended);
     }
@@ -180,13 +213,8 @@ static int open_state(struct attempt *attempt, tn_time deadline, struct tn__text
     return TN_ERROR_TIMEOUT;
 }
 
-int tn__group_export_open(struct tn_group *group, tn_time timeout_ns,
-                          struct tn__group_export *state, struct tn__text *why)
+static int await_latest_state(struct tn_group *group, tn_time timeout_ns, struct tn__text *why)
 {
-    const struct tn__checkpoints_options *options = &group->executor->checkpoints.options;
-    struct attempt attempt = {.group = group, .state = state};
-    timeout_ns = timeout_ns == 0 ? TIMEOUT_NS_DEFAULT : tn__smaller(timeout_ns, TN_TIME_NEVER / 4);
-    tn_time deadline = tn__clock_awake() + timeout_ns;
     int error = tn__own_group_read_wait(group, TN_READ_LATEST, timeout_ns, NULL);
     if (error != TN_OK) {
         tn__text_add(why, "the latest state can't be read: ");
@@ -195,6 +223,35 @@ int tn__group_export_open(struct tn_group *group, tn_time timeout_ns,
         } else {
             tn__group_explain_late_read(group, why);
         }
+    }
+    return error;
+}
+
+/* The read fails at a member that is outside of the group, or whose state is of another log. */
+static int check_own_state(struct tn_group *group, tn_time timeout_ns, struct tn__text *why)
+{
+    int error = tn__own_group_read_wait(group, TN_READ_STALE, timeout_ns, NULL);
+    if (error != TN_OK && error != TN_ERROR_VERSION) {
+        tn__text_add(why, "this member's state can't be read: %s", tn_strerror(error));
+        return error;
+    }
+    if (tn__executor_executed(group->executor) == 0) {
+        tn__text_add(why, "this member has executed nothing of the group. Ask another one");
+        return TN_ERROR_NOT_FOUND;
+    }
+    return TN_OK;
+}
+
+int tn__group_export_open(struct tn_group *group, enum tn_read_kind kind, tn_time timeout_ns,
+                          struct tn__group_export *state, struct tn__text *why)
+{
+    const struct tn__checkpoints_options *options = &group->executor->checkpoints.options;
+    struct attempt attempt = {.group = group, .state = state, .kind = kind};
+    timeout_ns = timeout_ns == 0 ? TIMEOUT_NS_DEFAULT : tn__smaller(timeout_ns, TN_TIME_NEVER / 4);
+    tn_time deadline = tn__clock_awake() + timeout_ns;
+    int error = kind == TN_READ_STALE ? check_own_state(group, timeout_ns, why)
+                                      : await_latest_state(group, timeout_ns, why);
+    if (error != TN_OK) {
         return error;
     }
     tn__files_init(&state->files, &options->place, options->block_bytes);

@@ -33,9 +33,13 @@ void tn__group_await_release(struct tn_group *group);
 bool tn__group_is_closing(const struct tn_group *group);
 
 /* Fill `state` with the group's checkpoint and files. Returns the errors of tn_group_backup(), and
- * explains them in `why` [not callback]. */
-int tn__group_export_open(struct tn_group *group, tn_time timeout_ns,
+ * explains them in `why`. With TN_READ_STALE it is this member's own state, also without a quorum
+ * or after a halt [not callback]. */
+int tn__group_export_open(struct tn_group *group, enum tn_read_kind kind, tn_time timeout_ns,
                           struct tn__group_export *state, struct tn__text *why);
 void tn__group_export_close(struct tn_group *group, struct tn__group_export *state);
+
+/* Make the export that a backup has requested of a halted group, if any [applier]. */
+void tn__group_export_halted(struct tn_group *group);
 
 #endif

@@ -21,6 +21,7 @@
 #ifndef TN_NODE_NODE_GROUPS_H
 #define TN_NODE_NODE_GROUPS_H
 
+#include "node/runtime/group/execution_mark.h"
 #include "node/runtime/node_internal.h"
 
 #include <semaphore.h>
@@ -361,6 +362,9 @@ struct tn_group {
     uint32_t save_waiters;
     uint32_t backups; /* that retain the group (node_group_export.h) */
     struct tn__op saved;
+
+    _Atomic(void *) halted_export; /* a backup's request to the applier (node_group_export.c) */
+    struct tn__execution_mark mark;
 
     /* Loop. */
     struct tn_log *log;

@@ -23,6 +23,7 @@
 struct tn__api_backup {
     struct tn__api *api;
     struct tn_group *group; /* retained until the thread ends */
+    enum tn_read_kind kind;
     tn_time timeout_ns;
     struct tn__worker worker;
     struct tn__errand filled;
@@ -77,7 +78,8 @@ static void *run(void *argument)
     const struct tn__backup_output output = {job, send_bytes};
     struct tn__text why;
     tn__text_init(&why, job->why, sizeof(job->why));
-    job->error = tn__group_backup_write(job->group, job->timeout_ns, &output, NULL, &why);
+    job->error =
+        tn__group_backup_write(job->group, job->kind, job->timeout_ns, &output, NULL, &why);
     tn__group_release(job->group);
     (void)tn__node_errand(job->api->node, &job->ended); /* else the node stops, and frees the job */
     return NULL;
@@ -161,7 +163,8 @@ void tn__api_backup_free(struct tn__api *api)
 }
 
 /* False: there is no memory, or no thread. */
-static bool start_job(struct tn__connection *connection, struct tn_group *group, tn_time timeout_ns)
+static bool start_job(struct tn__connection *connection, struct tn_group *group,
+                      enum tn_read_kind kind, tn_time timeout_ns)
 {
     struct tn__api_backup *job = calloc(1, sizeof(*job));
     if (job == NULL) {
@@ -169,6 +172,7 @@ static bool start_job(struct tn__connection *connection, struct tn_group *group,
     }
     job->api = connection->api;
     job->group = group;
+    job->kind = kind;
     job->timeout_ns = timeout_ns;
     job->filled.run = on_filled;
     job->ended.run = on_ended;
@@ -187,7 +191,9 @@ void tn__api_group_backup(struct tn__api_call *call)
     struct tn__connection *connection = call->connection;
     uint64_t id = 0;
     uint64_t wait_ms = 0;
+    bool is_serializable = false;
     if (!tn__api_take_number(call, "group", 0, TN_STORE_GROUP - 1, &id) ||
+        !tn__api_take_flag(call, "serializable", &is_serializable) ||
         !tn__api_take_number(call, "wait_ms", 1, WAIT_MS_MAX, &wait_ms)) {
         return;
     }
@@ -199,7 +205,8 @@ void tn__api_group_backup(struct tn__api_call *call)
         tn__api_fail(connection, TN_API_ERROR_NOT_FOUND, NULL,
                      "this member has no state of group %u. Ask one whose program has it open",
                      (unsigned)id);
-    } else if (!start_job(connection, group, wait_ms * TN_MILLISECOND)) {
+    } else if (!start_job(connection, group, is_serializable ? TN_READ_STALE : TN_READ_LATEST,
+                          wait_ms * TN_MILLISECOND)) {
         tn__group_release(group);
         tn__api_fail(connection, TN_API_ERROR_BUSY, NULL, "out of memory or threads");
     }
