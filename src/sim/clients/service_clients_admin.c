@@ -39,6 +39,10 @@ struct admin_call {
         "Auth/RoleRevokePermission",                                                               \
             REQUEST(role_revoke_permission, TEXT(ROLE), TEXT("s"), TEXT("t"))                      \
     }
+#define GRANT_ROLE                                                                                 \
+    {                                                                                              \
+        "Auth/UserGrantRole", REQUEST(user_grant_role, TEXT(TN_SIM_USER), TEXT(ROLE))              \
+    }
 
 static const struct admin_call setup_calls[] = {
     {"Auth/UserAdd", REQUEST(user_add, TEXT("root"), .password = TEXT(TN_SIM_ROOT_PASSWORD))},
@@ -47,7 +51,7 @@ static const struct admin_call setup_calls[] = {
     {"Auth/UserAdd", REQUEST(user_add, TEXT(TN_SIM_USER), .password = TEXT("0"))},
     {"Auth/RoleAdd", REQUEST(role_add, TEXT(ROLE))},
     GRANT(0),
-    {"Auth/UserGrantRole", REQUEST(user_grant_role, TEXT(TN_SIM_USER), TEXT(ROLE))},
+    GRANT_ROLE,
     {"Auth/AuthEnable", NULL},
 };
 
@@ -62,6 +66,10 @@ static const struct admin_call later_calls[] = {
     REVOKE,
     REVOKE,
     REVOKE,
+    {"Auth/UserRevokeRole", REQUEST(user_revoke_role, TEXT(TN_SIM_USER), TEXT(ROLE))},
+    GRANT_ROLE,
+    GRANT_ROLE,
+    GRANT_ROLE,
     {"Auth/UserChangePassword",
      REQUEST(user_change_password, TEXT(TN_SIM_USER), .password = TEXT("0"))},
     {"Auth/UserChangePassword",

@@ -119,8 +119,10 @@ static void put_key(struct tn__service_client *client)
 {
     static const char *const keys[] = {"b0", "b1", "b2"};
     struct tn__etcd_put_request put = {.lease = client->session.lease};
+    put.lease = tn__client_one_in(client, 4) ? 0 : put.lease; /* the key leaves its lease */
+    put.ignore_value = tn__client_one_in(client, 8);
     put.key = tn__span_of(keys[tn__client_below(client, 3)]);
-    put.value = tn__client_unique(client, tn__span_of("v"), 0);
+    put.value = put.ignore_value ? put.value : tn__client_unique(client, tn__span_of("v"), 0);
     tn__client_call(client, "KV/Put", &put, NULL);
 }
 

@@ -214,6 +214,7 @@ static void receive(void *context, uint64_t unused)
         message->event.kind == TN_LOCK_GOT_OK) {
         send_after_connecting(job->call);
     } else if (message->request == job->call) {
+        job->queue = action->operation == TN_LOCK_OP_READ_QUEUE ? job->call->response : job->queue;
         pass_event(job, message->event);
     } else if (action->may_be_late && message->request == job->late[action->late_index]) {
         job->late_answers[action->late_index] = message;
@@ -231,14 +232,17 @@ static void receive(void *context, uint64_t unused)
 
 void tn__job_reply(struct tn__job_request *request, struct tn__lock_event event)
 {
-    struct tn__world *world = request->job->jobs->world;
+    struct tn__job *job = request->job;
+    struct tn__world *world = job->jobs->world;
     struct tn__job_message *message = tn__arena_take(&world->parcels, sizeof(*message));
     *message = (struct tn__job_message){.request = request, .event = event};
     (void)snprintf(message->id, sizeof(message->id), "%s", event.id != NULL ? event.id : "");
     message->event.id = message->id;
     message->event.sent = request->sent;
-    tn_time delay = request->call != NULL ? 0 : request->job->delay_ns; /* a stream has its own */
-    tn__world_wake(world, world->now + delay, receive, message, 0);
+    tn_time granted_ns = request->call != NULL ? event.ttl_ns : event.valid_ns;
+    job->covered_until = tn__larger(job->covered_until, request->sent + granted_ns);
+    tn_time delay = request->call != NULL ? 0 : job->delay_ns; /* a stream has its own */
+    tn__world_wake(world, tn__larger(world->now + delay, job->late_until), receive, message, 0);
 }
 
 /* ---- The command ----------------------------------------------------------------------------- */
@@ -306,6 +310,7 @@ static void guard_command(struct tn__job *job)
         return;
     }
     tn__job_judge_alone(job);
+    tn__job_judge_claim(job);
     tn_time kill_at = real_time(job, client->deadline - client->margin / 2);
     if (job->plan.is_detached) { /* its user stops before the lock expires */
         job->ends_at = tn__smaller(job->ends_at, kill_at - 1);
@@ -362,6 +367,7 @@ void tn__job_repeat(struct tn__job *job)
     tn_time wait = job->plan.wait_ns;
     tn_assert(!job->is_active);
     job->has_run = job->has_lost_key = false;
+    job->covered_until = job->deleted_token = 0;
     tn__lock_client_init(&job->client, &options);
     tn__lock_client_start(&job->client, wait == TN_LOCK_ONCE ? wait : tn__time_after(now, wait),
                           now);

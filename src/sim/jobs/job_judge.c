@@ -1,4 +1,5 @@
 /* The rules of jobs that hold under all faults: see jobs.h. */
+#include <inttypes.h>
 #include <string.h>
 
 #include "sim/jobs/jobs_internal.h"
@@ -37,6 +38,19 @@ void tn__job_judge_alone(const struct tn__job *job)
     if (!is_alone || (job->plan.mode.limit != 0 && limited_count > job->plan.mode.limit)) {
         tn__world_object(jobs->world, TN_WORLD_NONE, "job.alone",
                          "job %c runs while another client has its lock", job->name);
+    }
+}
+
+void tn__job_judge_claim(const struct tn__job *job)
+{
+    struct tn__world *world = job->jobs->world;
+    if (job->client.deadline > job->covered_until) {
+        tn__world_object(world, TN_WORLD_NONE, "job.time",
+                         "job %c counts on %" PRIu64 " ns that no answer has given it", job->name,
+                         job->client.deadline - job->covered_until);
+    }
+    if (job->plan.is_durable && !job->has_lost_key && job->client.token == job->deleted_token) {
+        tn__world_object(world, TN_WORLD_NONE, "job.key", "job %c runs without its key", job->name);
     }
 }
 
@@ -116,7 +130,8 @@ static void judge_survival(const struct tn__job *job)
     lease_ns = job->plan.ttl_ns != 0 ? tn__smaller(lease_ns, job->plan.ttl_ns) : lease_ns;
     bool has_time = 2 * job->delay_ns <= lease_ns / TN_JOBS_ROUND_TRIPS_MIN &&
                     job->client.margin <= lease_ns / 4;
-    if (job->plan.is_durable || jobs->locks->forced_at[*TN_JOBS_LOCK - 'x'] > since) {
+    if (job->plan.is_durable || jobs->locks->forced_at[*TN_JOBS_LOCK - 'x'] > since ||
+        job->late_until > since) {
         return;
     }
     tn_member_set majority = tn__jobs_steady_majority(jobs, since);

@@ -52,7 +52,6 @@ static struct tn__lock_event decode(const struct tn__job_request *request)
             event.kind = TN_LOCK_GOT_NOT_FOUND;
             break;
         }
-        request->job->queue = txn;
         event.queue = decode_queue(request->job, range_in(txn));
         break;
     case TN_LOCK_OP_CHECK_QUEUE:
@@ -156,9 +155,12 @@ static void send_about_keys(const struct tn__job_request *request)
     }
 }
 
-static void ignore_parcel(void *context, const struct tn__world_parcel *parcel)
+static void take_deletion(void *context, const struct tn__world_parcel *parcel)
 {
-    (void)context, (void)parcel;
+    struct tn__job *job = context;
+    if (parcel->stream == job->deletion && parcel->kind == TN_PARCEL_END && parcel->code == 0) {
+        job->deletion = NULL;
+    }
 }
 
 void tn__job_store_unlock(struct tn__job *job)
@@ -171,10 +173,13 @@ void tn__job_store_unlock(struct tn__job *job)
                                                                        : "KV/DeleteRange",
                                                      .delay_ns = job->delay_ns,
                                                      .share_bytes = TN_ETCD_ARENA_BYTES_MAX,
-                                                     .take = ignore_parcel};
+                                                     .take = take_deletion,
+                                                     .context = job};
     const struct tn__job_request request = {.call =
                                                 tn__world_stream_open(job->jobs->world, &options)};
     job->has_lost_key = true;
+    job->deletion = request.call;
+    job->deleted_token = job->client.token;
     if (revokes) {
         send_only(&request, &(struct tn__etcd_lease_revoke_request){job->client.lease});
     } else {
@@ -200,6 +205,9 @@ bool tn__job_store_send(struct tn__job_request *request, tn_time late_ns)
     int64_t lease = request->action.lease;
     if (methods[operation] == NULL || jobs->world->options.store == 0) {
         return false;
+    }
+    if (operation == TN_LOCK_OP_READ_QUEUE && request->job->deletion == NULL) {
+        request->job->has_lost_key &= request->job->is_running; /* this read shows the deletion */
     }
     const struct tn__world_stream_options options = {.process = request->process,
                                                      .method = methods[operation],

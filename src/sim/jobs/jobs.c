@@ -58,8 +58,13 @@ static void act(void *context, uint64_t unused)
         tn__job_kill(job);
     } else if (what < 5 && job->client.phase != TN_LOCK_PHASE_RELEASING) {
         tn__job_orphan(job);
-    } else if (what < 9 && job->is_running && job->client.lease != 0) {
+    } else if (what < 9 && job->client.lease != 0 && !job->has_lost_key &&
+               (job->is_running || job->client.phase == TN_LOCK_PHASE_WAITING)) {
         tn__job_store_unlock(job);
+    } else if (what >= 30 && jobs->has_late_answers) {
+        tn_time late_ns = tn__jobs_below(jobs, job->plan.is_durable ? jobs->ttl_ns : lease_ns);
+        job->late_until = tn__larger(job->late_until, jobs->world->now + late_ns);
+        jobs->world->counts.hits[TN_FAULT_CLIENT_CUT]++;
     }
     tn__world_wake(jobs->world, jobs->world->now + 1 + tn__jobs_below(jobs, lease_ns), act, job, 0);
 }
@@ -76,6 +81,7 @@ struct tn__jobs *tn__jobs_new(struct tn__lock_clients *locks, const struct tn__s
     jobs->locks = locks;
     jobs->random = ~swarm->locks.seed;
     jobs->ttl_ns = (2 + tn__jobs_below(jobs, 2)) * TN_SECOND;
+    jobs->has_late_answers = (swarm->faults.faults & tn__fault_bit(TN_FAULT_CLIENT_CUT)) != 0;
     locks->guests = tn__job_port_guests(jobs);
     tn__world_observe(jobs->world, tn__jobs_see, jobs);
     for (uint32_t i = 0; i < TN_JOBS_COUNT; i++) {

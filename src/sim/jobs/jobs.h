@@ -3,19 +3,22 @@
  * A job waits for one name, works for some time, and releases it. Its lock is plain, or durable if
  * the world has a store. It has its own clock, and either all members as its endpoints, or one load
  * balancer that passes a closed connection on late. Under faults, jobs are started, cancelled and
- * killed at random, and operators delete their keys. Some have a TTL, or are detached. Some are
- * services, which take one short lock after the other, and so trust their endpoint. They share
- * their name with the hostile clients of lock_clients.h. A world without disks has only the token
- * 0, so no rule reads a token.
+ * killed at random, their answers are late, and operators delete the keys of holders and waiters.
+ * Some have a TTL, or are detached. Some are services, which take one short lock after the other,
+ * and so trust their endpoint. They share their name with the hostile clients of lock_clients.h. A
+ * world without disks has only the token 0, so no rule of plain locks reads a token.
  *
  * Judged all the time:
  *   job.alone     the processes of two jobs run together only if their modes allow it, or if their
  *                 kinds differ and the plain one has warned of a stalled store. A job whose key
  *                 an operator has deleted does not count
+ *   job.time      a deadline is no later than the sending of a request plus the time in its answer
+ *   job.key       no job runs with a key whose deletion was answered before the job read the queue
  *   job.check     only a plain job skips its check, if the members report a stalled store, and it
  *                 has not met the other kind. One frozen member is no such case
  *   job.keeps     no holder loses its plain lock while a majority has been steady for a lease time,
- *                 if that is at least fifty round trips and four margins. An operator may end it
+ *                 if that is at least fifty round trips and four margins. An operator may end it,
+ *                 and so may late answers
  *   job.reason    the reason for a lost lock is true
  * Judged in trials, after the faults:
  *   job.standby   a standby runs within a lease time and two seconds of the end of the holder's

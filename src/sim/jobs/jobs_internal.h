@@ -4,7 +4,7 @@
  *   job_host.c      one job: its process, its timers and its connections
  *   job_ports.c     its requests at the ports of locks
  *   job_store.c     its requests at etcd's server
- *   job_judge.c     job.alone, job.keeps and job.reason
+ *   job_judge.c     job.alone, job.time, job.key, job.keeps and job.reason
  *   job_majority.c  which majority is steady
  *   job_kinds.c     job.check and job.turn
  *   job_survival.c  the trial of job.keeps
@@ -82,9 +82,15 @@ struct tn__job {
     bool is_active;    /* the program has not ended */
     bool is_running;   /* its command runs */
     bool has_run;      /* under this lock */
-    bool has_lost_key; /* an operator has sent its deletion, or the revocation of its lease */
+    bool has_lost_key; /* an operator deletes its key, and the job need not know that yet */
     bool is_unchecked; /* it has warned of that */
     tn_time ends_at;   /* real: its command ends by itself, or has ended */
+    /* On the job's clock: the latest sum of a request's sending and the time in its answer. */
+    tn_time covered_until;
+    tn_time late_until; /* real: no answer reaches it sooner */
+    /* The operator's last deletion until it has succeeded, and the job's token at its sending. */
+    const struct tn__world_stream *deletion;
+    uint64_t deleted_token;
     struct tn__world_plan timer;
     struct tn__world_plan end;
 
@@ -127,6 +133,7 @@ struct tn__jobs {
     uint64_t random;
     tn_time ttl_ns; /* of durable locks */
     bool is_stopped;
+    bool has_late_answers;
     struct tn__job_request *newest;
     struct tn__jobs_counts counts;
     struct tn__job_steadiness steadiness;
@@ -189,6 +196,7 @@ tn_member_set tn__jobs_steady_majority(struct tn__jobs *jobs, tn_time since);
 /* ---- job_judge.c ----------------------------------------------------------------------------- */
 
 void tn__job_judge_alone(const struct tn__job *job);
+void tn__job_judge_claim(const struct tn__job *job); /* of a job whose command begins or goes on */
 void tn__job_judge_skip(const struct tn__job *job, const struct tn__lock_event *event);
 void tn__job_judge_loss(const struct tn__job *job);
 

@@ -47,9 +47,10 @@ struct tn__judged_state {
     bool has_role;             /* the test user has the test role */
     bool has_basic_permission; /* that role may access the keys that are not guarded */
     bool is_granted;           /* it may access the guarded keys, which need an extra permission */
-    /* True once the checker has matched a client's response with `result`, the result of the
-     * command that produced this state. Each command may justify only one response. */
-    bool is_claimed;
+    /* Once the checker has matched a client's response with `result`, the result of the command
+     * that produced this state: the end of that call's window; else 0. Each command may justify
+     * only one response. */
+    uint32_t claimed_upto;
     /* Hash of the command, without the prefix that identifies its client; 0: no client sent it. */
     uint64_t digest;
     struct tn__span result;

@@ -252,7 +252,7 @@ static struct tn__judged_state *add_state(struct tn__service_judge *judge,
     state->slot = sight->word;
     state->level = sight->stored->level;
     state->result = kept(judge, sight->stored->result);
-    state->is_claimed = false;
+    state->claimed_upto = 0;
     return state;
 }
 
@@ -315,6 +315,22 @@ void tn__judge_stored(struct tn__service_judge *judge, const struct tn__sight *s
 
 /* ---- Writes ---------------------------------------------------------------------------------- */
 
+/* Responses to equal requests arrive in any order. So a call that has claimed this state moves on
+ * to an equal one after `to`, if its own window has one. False: the state stays claimed. */
+static bool free_state(struct tn__service_judge *judge, uint32_t index, uint32_t to)
+{
+    const struct tn__judged_state *state = &judge->states[index];
+    for (uint32_t i = to + 1; i <= state->claimed_upto; i++) {
+        struct tn__judged_state *later = &judge->states[i];
+        if (later->digest == state->digest && later->claimed_upto == 0 &&
+            tn__span_compare(later->result, state->result) == 0) {
+            later->claimed_upto = state->claimed_upto;
+            return true;
+        }
+    }
+    return state->claimed_upto == 0;
+}
+
 void tn__judge_change(struct tn__service_judge *judge, struct tn__judged_call *call,
                       const struct tn__world_parcel *parcel)
 {
@@ -326,9 +342,10 @@ void tn__judge_change(struct tn__service_judge *judge, struct tn__judged_call *c
     const void *response = parcel->code == 0 ? bare(judge, parcel->type, parcel->message) : NULL;
     for (uint32_t i = call->from + 1; i <= call->to; i++) {
         struct tn__judged_state *state = &judge->states[i];
-        if (state->digest == call->digest && !state->is_claimed &&
-            is_result(judge, state->result, error, parcel->type, response)) {
-            state->is_claimed = true;
+        if (state->digest == call->digest &&
+            is_result(judge, state->result, error, parcel->type, response) &&
+            free_state(judge, i, call->to)) {
+            state->claimed_upto = call->to;
             COUNT_SERVED(WRITE);
             judge->world->counts.served[TN_SERVED_LONG_WRITE] += call->stream->had_parts;
             if (response != NULL) {

@@ -82,6 +82,8 @@ void tn__judge_rights_changed(struct tn__service_judge *judge, uint32_t command,
     } else if (command == TN_KV_USER_GRANT_ROLE) {
         state->has_role |=
             is_user(((const struct tn__etcd_user_grant_role_request *)request)->user);
+    } else if (command == TN_KV_USER_REVOKE_ROLE) {
+        state->has_role = false;
     } else if (command == TN_KV_ROLE_REVOKE_PERMISSION) {
         state->is_granted = false;
     }
