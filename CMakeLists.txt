@@ -97,8 +97,8 @@ set(TN_LIBRARY_FOLDERS ${TN_NODE_FOLDERS} ${TN_SERVER_FOLDERS})
 # libtenure-node has this file in place of the server.
 set(TN_NODE_ONLY ${PROJECT_SOURCE_DIR}/src/node/entry/without_server.c)
 # The simulated world, in libtenure-sim.
-set(TN_WORLD_FOLDERS sim/calm sim/clients sim/faults sim/jobs sim/judges sim/scenario
-    sim/simulation sim/start sim/world sim/writers)
+set(TN_WORLD_FOLDERS sim/calm sim/clients sim/faults sim/jobs sim/judges sim/registry
+    sim/scenario sim/simulation sim/start sim/world sim/writers)
 
 # tn_sources(VARIABLE folders...): every source below src/ in these folders.
 function(tn_sources variable)

@@ -32,7 +32,8 @@ ORDER = {
     "node": ["*convert *etcd *locks net", "*replica", "*start", "flags runtime", "backup", "entry"],
     "server": ["*http *etcd flags", "*kv *locks *takeover", "*service backup", "api"],
     "client": ["*protocol", "calls+http+keys+locks+public"],
-    "sim": ["check", "calm+clients+faults+jobs+judges+scenario+simulation+start+world+writers",
+    "sim": ["check",
+            "calm+clients+faults+jobs+judges+registry+scenario+simulation+start+world+writers",
             "harness"],
     "cmd": ["common static", "sim tenure tenured"],
 }

@@ -30,9 +30,10 @@ static const struct tn__flag option_table[] = {
             "what is run: leases, logs, any of all,\netcd's server on a key-value store,\n"
             "members with witnesses and moving groups,\nthe recovery of such a cluster,\n"
             "jobs under tenure lock, programs under\noverload and restarts, without faults,\n"
-            "a day of theirs with a write a second,\nor clients that repeat writes in sessions",
+            "a day of theirs with a write a second,\nclients that repeat writes in sessions,\n"
+            "or their registrations and watches",
             .fallback = "node",
-            .choices = "node|lease|log|store|members|recovery|jobs|calm|day|writes"),
+            .choices = "node|lease|log|store|members|recovery|jobs|calm|day|writes|registry"),
     TN_FLAG(SWITCH, "slow",
             "only worlds with distant members, or with links\nand disks that are slow or flap"),
     TN_FLAG(SWITCH, "trace", "print all that happens; one seed, one thread"),

@@ -29,6 +29,7 @@ const char *const tn__run_workloads[] = {
     [TN_WORKLOAD_MEMBERS] = "members", [TN_WORKLOAD_RECOVERY] = "recovery",
     [TN_WORKLOAD_JOBS] = "jobs",       [TN_WORKLOAD_CALM] = "calm",
     [TN_WORKLOAD_DAY] = "day",         [TN_WORKLOAD_WRITES] = "writes",
+    [TN_WORKLOAD_REGISTRY] = "registry",
 };
 
 /* The other totals, as text and as JSON. */

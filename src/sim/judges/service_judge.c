@@ -566,6 +566,11 @@ bool tn__service_judge_is_settled(struct tn__service_judge *judge)
     return is_settled;
 }
 
+const struct tn__kv_model *tn__service_judge_model(const struct tn__service_judge *judge)
+{
+    return &judge->model;
+}
+
 /* ---- Creation and destruction ---------------------------------------------------------------- */
 
 struct tn__service_judge *tn__service_judge_new(struct tn__world *world, tn_time command_ns)

@@ -48,6 +48,7 @@
 #ifndef TN_SIM_SERVICE_JUDGE_H
 #define TN_SIM_SERVICE_JUDGE_H
 
+#include "sim/check/kv_model.h"
 #include "sim/world/world_service.h"
 
 /* What the invariant checker assumes about the clients. Keys and lock names start with a letter
@@ -132,6 +133,9 @@ bool tn__service_judge_has_lease(const struct tn__service_judge *judge, int64_t 
 
 /* Whether the lease with this id is live. */
 bool tn__service_judge_is_alive(const struct tn__service_judge *judge, int64_t lease);
+
+/* The reference model, which has executed all that any store has. */
+const struct tn__kv_model *tn__service_judge_model(const struct tn__service_judge *judge);
 
 /* Check that each store has the model's keys and leases. Call this when all members have executed
  * the whole log. */

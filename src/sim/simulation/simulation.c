@@ -412,6 +412,7 @@ static void heal(struct tn__simulation *simulation)
     tn__lock_clients_stop(simulation->locks);
     tn__jobs_stop(simulation->jobs);
     tn__sim_writers_rest(simulation->writers, true);
+    tn__registry_rest(simulation->registry, true);
     tn__faults_heal(simulation->faults);
     tn__members_truth_heal(simulation->truth);
     simulation->healed_at = simulation->world->now;
@@ -480,6 +481,7 @@ static void run_after_faults(struct tn__simulation *simulation)
     }
     run_healed(simulation);
     tn__simulation_try_writes(simulation);
+    tn__simulation_try_registry(simulation);
     tn__jobs_try_outages(simulation->jobs, simulation->faults,
                          tn__faults_round_trip_ns(&simulation->swarm.faults));
     if (!has_failed(simulation) && !simulation->swarm.spares_last_crash) {
@@ -500,6 +502,7 @@ static void fill_result(struct tn__simulation *simulation, struct tn__simulation
     result->counts = simulation->world->counts;
     result->jobs = tn__jobs_counts(simulation->jobs);
     result->writes = tn__sim_writers_counts(simulation->writers);
+    result->registry = tn__registry_counts(simulation->registry);
     result->faults_on = simulation->swarm.faults.faults;
     result->scopes = tn__swarm_scopes(&simulation->swarm);
     result->violations = simulation->world->violations;
@@ -509,6 +512,7 @@ static void free_parts(struct tn__simulation *simulation)
 {
     tn__jobs_free(simulation->jobs);
     tn__sim_writers_free(simulation->writers);
+    tn__registry_free(simulation->registry);
     tn__world_free(simulation->world);
     free(simulation->digests);
     free(simulation->spread_judge);
@@ -568,6 +572,7 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     simulation.locks = tn__lock_clients_new(world, &simulation.swarm.locks);
     simulation.jobs = tn__jobs_new(simulation.locks, &simulation.swarm);
     simulation.writers = tn__sim_writers_new(world, &simulation.swarm.writers);
+    simulation.registry = tn__registry_new(world, simulation.service, &simulation.swarm.registry);
     simulation.clients = tn__log_clients_new(world, simulation.logs, &simulation.swarm.clients);
     simulation.faults = tn__faults_new(world, &simulation.swarm.faults);
     if (world->options.has_new_store != 0) {

@@ -61,6 +61,7 @@ struct tn__simulation_result {
     struct tn__world_counts counts_under_faults; /* as they were at the healing */
     struct tn__jobs_counts jobs;
     struct tn__write_counts writes;
+    struct tn__registry_counts registry;
     struct tn__violations violations;
 };
 

@@ -24,6 +24,7 @@ struct tn__simulation {
     struct tn__lock_trials *lock_trials;
     struct tn__jobs *jobs;           /* NULL: the seed has none */
     struct tn__sim_writers *writers; /* likewise */
+    struct tn__registry *registry;   /* likewise */
     struct tn__log_clients *clients;
     struct tn__service_judge *service;
     struct tn__service_clients *callers;
@@ -121,6 +122,9 @@ void tn__simulation_restart_member(struct tn__simulation *simulation, uint32_t p
 
 /* Run the trials of once-only writes, if the seed has writers and can spare a member. */
 void tn__simulation_try_writes(struct tn__simulation *simulation);
+
+/* Run the trials of registrations and watches, if the seed has a registry. */
+void tn__simulation_try_registry(struct tn__simulation *simulation);
 
 /* Start etcd's clients again. If they get no answers, `rule` is broken. */
 void tn__simulation_await_callers(struct tn__simulation *simulation, const char *rule);

@@ -719,49 +719,68 @@ static void draw_with_jobs(const struct tn__swarm_request *request, struct tn__s
     swarm->world.service.quota_bytes = 100000ULL * swarm->callers.value_bytes_max;
 }
 
-/* Most seeds can spare a member. A third has logins. */
-static bool suits_writers(const struct tn__swarm_request *request, const struct tn__swarm *swarm)
+/* Most seeds can spare a member. */
+static bool suits_clients(const struct tn__swarm_request *request, const struct tn__swarm *swarm,
+                          bool has_logins)
 {
     const struct tn__world_options *world = &swarm->world;
     return world->store != 0 &&
            (world->nodes_count >= 3 || request->nodes != 0 || request->seed % 7 == 0) &&
-           (swarm->callers.has_auth != 0) == (request->seed % 3 == 0);
+           (swarm->callers.has_auth != 0) == has_logins;
 }
 
-/* Half of the seeds run a store with fixed or changing members. The others have witnesses, or
- * lose their majority. The writers have the place of most other clients. */
-static void draw_with_writers(const struct tn__swarm_request *request, struct tn__swarm *swarm)
+/* A store for the product's clients, which have the place of most others. In half of the seeds its
+ * members are fixed or change. The others have witnesses, or lose their majority. */
+static void draw_for_clients(uint64_t *random, const struct tn__swarm_request *request,
+                             struct tn__swarm *swarm, bool has_logins)
 {
     static const enum tn__workload bases[] = {TN_WORKLOAD_RECOVERY, TN_WORKLOAD_STORE,
                                               TN_WORKLOAD_MEMBERS, TN_WORKLOAD_STORE};
-    uint64_t random = request->seed;
     struct tn__swarm_request base = *request;
-    struct tn__sim_writers_options *writers = &swarm->writers;
     base.workload = bases[request->seed % 4];
-    if (tn__random_below(&random, 4) != 0) { /* the trials need a member to spare */
+    if (tn__random_below(random, 4) != 0) { /* the trials need a member to spare */
         base.without |= TN_LASTING_FAULTS | BIT(LOG_LOST);
     }
     do {
-        base.seed = tn__random_next(&random);
+        base.seed = tn__random_next(random);
         draw_options(&base, swarm);
-    } while (!suits_writers(request, swarm));
-    if (tn__random_below(&random, 2) == 0 || swarm->losses_count > 0) {
+    } while (!suits_clients(request, swarm, has_logins));
+    if (tn__random_below(random, 2) == 0 || swarm->losses_count > 0) {
         thin_out_faults(swarm);
     }
-    swarm->events *= swarm->losses_count > 0 ? 2 : 1; /* each cluster must open sessions */
+    swarm->events *= swarm->losses_count > 0 ? 2 : 1; /* each cluster must serve them */
+    swarm->faults.faults |= BIT(CLIENT_CUT) & ~request->without;
+    swarm->spares_lease_trials = swarm->spares_last_crash = true;
+    swarm->callers.writers_count = swarm->callers.sessions_count = 1;
+    swarm->callers.watchers_count = 0;
+}
+
+static void draw_with_registry(const struct tn__swarm_request *request, struct tn__swarm *swarm)
+{
+    uint64_t random = ~request->seed;
+    struct tn__registry_options *registry = &swarm->registry;
+    draw_for_clients(&random, request, swarm, false);
+    swarm->world.service.quota_bytes = 100000ULL * swarm->callers.value_bytes_max;
+    registry->seed = tn__random_next(&random);
+    registry->cut_percent = (uint32_t)PICK(&random, 3, 10, 25);
+    registry->cut_percent = (request->without & BIT(CLIENT_CUT)) != 0 ? 0 : registry->cut_percent;
+    registry->ttl_ns = PICK(&random, 2, 3, 6) * TN_SECOND;
+    registry->delay_ns = swarm->callers.delay_ns;
+}
+
+static void draw_with_writers(const struct tn__swarm_request *request, struct tn__swarm *swarm)
+{
+    uint64_t random = request->seed;
+    struct tn__sim_writers_options *writers = &swarm->writers;
+    draw_for_clients(&random, request, swarm, request->seed % 3 == 0);
     if (request->seed % 6 == 1) { /* the store gets full */
         swarm->world.service.quota_bytes = 40ULL * swarm->callers.value_bytes_max;
     } else if (request->seed % 6 == 5) { /* results are dropped */
         swarm->world.once_bytes_max = 100;
     }
-    swarm->faults.faults |= BIT(CLIENT_CUT) & ~request->without;
-    swarm->spares_lease_trials = true;
-    swarm->callers.writers_count = swarm->callers.sessions_count = 1;
-    swarm->callers.watchers_count = 0;
     swarm->world.service.shows_attempts = 1;
     swarm->world.service.has_one_key = request->seed % 9 != 6; /* of those with logins */
     swarm->world.once_max = (uint32_t)PICK(&random, 4, 4, 1000);
-    swarm->spares_last_crash = true; /* a trial has one */
     writers->seed = tn__random_next(&random);
     writers->count = (uint32_t)PICK(&random, 2, 3, TN_WRITERS_MAX);
     writers->cut_percent = (uint32_t)PICK(&random, 3, 10, 25);
@@ -805,6 +824,8 @@ void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *s
         draw_with_jobs(request, swarm);
     } else if (request->workload == TN_WORKLOAD_WRITES) {
         draw_with_writers(request, swarm);
+    } else if (request->workload == TN_WORKLOAD_REGISTRY) {
+        draw_with_registry(request, swarm);
     } else {
         draw_options(request, swarm);
     }

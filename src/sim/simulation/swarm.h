@@ -11,6 +11,7 @@
 #include "sim/clients/lock_clients.h"
 #include "sim/clients/log_clients.h"
 #include "sim/clients/service_clients.h"
+#include "sim/registry/registry.h"
 #include "sim/writers/writers.h"
 
 /* What a run is about. */
@@ -25,6 +26,7 @@ enum tn__workload {
     TN_WORKLOAD_CALM,     /* programs and an operator without faults (calm/calm_judge.h) */
     TN_WORKLOAD_DAY,      /* the same with a write a second, and a judge of the disks */
     TN_WORKLOAD_WRITES,   /* etcd's server, with the client of once-only writes */
+    TN_WORKLOAD_REGISTRY, /* etcd's server, with the client's registrations and watches */
 };
 
 static inline bool tn__workload_is_calm(enum tn__workload workload)
@@ -51,7 +53,8 @@ struct tn__swarm {
     struct tn__log_clients_options clients;     /* count 0: there are none */
     struct tn__service_clients_options callers; /* with world.store */
     struct tn__sim_writers_options writers;         /* count 0: there are none */
-    enum tn__trial trial;                       /* likewise */
+    struct tn__registry_options registry;
+    enum tn__trial trial;                       /* with world.store */
     uint64_t events;                            /* under faults, unless the request has a number */
     bool spares_lease_trials; /* no steady phase, and no trials of locks and leaders */
     bool is_slow;             /* a world with distances, bandwidths, or one of TN_SLOW_FAULTS */

@@ -1,0 +1,120 @@
+/* The inside of the simulated registry, for its own files only. */
+#ifndef TN_SIM_REGISTRY_INTERNAL_H
+#define TN_SIM_REGISTRY_INTERNAL_H
+
+#include "common/base/numbers.h"
+#include "common/base/random.h"
+#include "client/protocol/registration.h"
+#include "client/protocol/watch_client.h"
+#include "sim/registry/registry.h"
+#include "sim/world/world_internal.h"
+
+#define TN_REGISTRY_SERVICES 3U
+#define TN_REGISTRY_WATCHERS 2U
+#define TN_REGISTRY_FIRST "r/"
+#define TN_REGISTRY_END "r0"
+
+/* A program with one request at a time. It is the first field of a service and of a watcher. */
+struct tn__registry_program {
+    struct tn__registry *registry;
+    uint32_t endpoint;
+    struct tn__world_plan timer;
+    struct tn__world_stream *call; /* the present or last request */
+    tn_time sent_at;
+    const void *response;
+    bool loses_answer;
+    /* `response` is NULL after a failure, and `error` may name that. */
+    void (*done)(struct tn__registry_program *program, const void *response,
+                 enum tn__etcd_error error);
+};
+
+struct tn__registry_service {
+    struct tn__registry_program program;
+    struct tn__registration decisions;
+    enum tn__registration_step step;
+    struct tn__etcd_put_request put; /* the key, the lease and the wanted value */
+    int64_t revision;                /* of the key at the last read */
+    tn_time round_end;
+    uint32_t tried_count;  /* endpoints, in this round */
+    bool has_lease;        /* for the judge: the model has it */
+    tn_time covered_until; /* likewise: see registry.active */
+    uint64_t close_number; /* likewise: the first stream of its close */
+};
+
+/* What has arrived on a watcher's stream. */
+struct tn__registry_message {
+    const struct tn__world_parcel *parcel;
+    struct tn__registry_message *next;
+};
+
+struct tn__registry_watcher {
+    struct tn__registry_program program;
+    bool has_balancer;
+    bool is_listed; /* `client` is valid */
+    struct tn__watch_client client;
+    struct tn__watch_action action;
+    struct tn__world_stream *stream;
+    bool is_stream_dead;
+    struct tn__registry_message *inbox;            /* the oldest first */
+    const struct tn__etcd_watch_response *message; /* the last one that was taken */
+    uint64_t list_number;                          /* for the judge: the stream of its list */
+    int64_t delivered; /* likewise: the revision of that list, or of the last change since */
+};
+
+struct tn__registry {
+    struct tn__world *world;
+    const struct tn__service_judge *store;
+    struct tn__registry_options options;
+    struct tn__registry_counts counts;
+    uint64_t random;
+    bool is_resting;
+    tn_member_set stopped; /* by the last trial */
+    uint64_t first_stream; /* streams with lower numbers were opened at a lost cluster */
+    size_t judged_count;   /* of the model's events */
+    struct tn__registry_service services[TN_REGISTRY_SERVICES];
+    struct tn__registry_watcher watchers[TN_REGISTRY_WATCHERS];
+};
+
+static inline uint64_t tn__registry_below(struct tn__registry *registry, uint64_t bound)
+{
+    return tn__random_below(&registry->random, bound);
+}
+
+/* Has the service started, and not begun its close? */
+static inline bool tn__registry_service_runs(const struct tn__registry_service *service)
+{
+    return service->decisions.state >= TN_REGISTRATION_WAITING &&
+           service->decisions.state <= TN_REGISTRATION_WRITING;
+}
+
+/* ---- registry.c ------------------------------------------------------------------------------ */
+
+/* Send a request to the program's endpoint. `done` follows, at `deadline` at the latest. */
+void tn__registry_call(struct tn__registry_program *program, const char *method,
+                       const void *request, tn_time deadline);
+
+/* Abandon the program's request, and its timer. */
+void tn__registry_hang_up(struct tn__registry_program *program);
+
+/* Eight bytes that no other value has. */
+struct tn__span tn__registry_new_value(struct tn__registry *registry);
+
+/* ---- registry_services.c, registry_watchers.c ------------------------------------------------ */
+
+void tn__registry_service_start(struct tn__registry_service *service);
+void tn__registry_service_update(struct tn__registry_service *service);
+void tn__registry_service_close(struct tn__registry_service *service);
+void tn__registry_service_kill(struct tn__registry_service *service);
+
+/* List the keys, and then follow them. */
+tn__happening tn__registry_watcher_list;
+
+/* ---- registry_judge.c ------------------------------------------------------------------------ */
+
+tn__see tn__registry_see;
+
+/* After each step of a registration, and each action of a watch. */
+void tn__registry_judge_service(const struct tn__registry_service *service);
+void tn__registry_judge_watcher(struct tn__registry_watcher *watcher);
+
+#endif

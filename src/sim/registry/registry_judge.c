@@ -1,0 +1,182 @@
+/* The rules of the registry: see registry.h. */
+#include <inttypes.h>
+
+#include "server/kv/kv_internal.h"
+#include "sim/registry/registry_internal.h"
+
+#define BREAKS(rule, ...) tn__world_object(registry->world, TN_WORLD_NONE, rule, __VA_ARGS__)
+
+static bool is_in_registry(struct tn__span key)
+{
+    return tn__span_compare(key, tn__span_of(TN_REGISTRY_FIRST)) >= 0 &&
+           tn__span_compare(key, tn__span_of(TN_REGISTRY_END)) < 0;
+}
+
+/* ---- Services -------------------------------------------------------------------------------- */
+
+/* NULL: the key does not exist now. */
+static const struct tn__etcd_pair *find_pair(const struct tn__registry *registry,
+                                             struct tn__span key)
+{
+    const struct tn__kv_model_state *now = &tn__service_judge_model(registry->store)->now;
+    for (size_t i = 0; i < now->count; i++) {
+        if (tn__span_compare(now->pairs[i].key, key) == 0) {
+            return &now->pairs[i];
+        }
+    }
+    return NULL;
+}
+
+/* Only services send transactions for these keys, and only after their start. */
+static void judge_write(const struct tn__registry *registry, const struct tn__etcd_event *change)
+{
+    const struct tn__etcd_pair *former = change->prev_kv;
+    if (former != NULL && former->lease != 0 &&
+        (former->lease != change->kv->lease ||
+         tn__span_compare(former->value, change->kv->value) == 0)) {
+        BREAKS("registry.write", "revision %" PRId64 " %s", change->kv->mod_revision,
+               former->lease != change->kv->lease ? "replaces a successor's key"
+                                                  : "changes nothing");
+    }
+}
+
+/* The model has just executed this command, unless another member was first. */
+static void see_stored(struct tn__registry *registry, struct tn__span command)
+{
+    const struct tn__kv_model *model = tn__service_judge_model(registry->store);
+    struct tn__kv_client client;
+    (void)tn__kv_take_client(&command, &client);
+    for (; registry->judged_count < model->events_count; registry->judged_count++) {
+        const struct tn__etcd_event *change = &model->events[registry->judged_count];
+        if (command.at[0] == TN_KV_TXN && is_in_registry(change->kv->key)) {
+            judge_write(registry, change);
+        }
+    }
+    for (uint32_t i = 0; i < TN_REGISTRY_SERVICES; i++) {
+        struct tn__registry_service *service = &registry->services[i];
+        bool has_lease = tn__service_judge_is_alive(registry->store, service->put.lease);
+        if (has_lease && !service->has_lease) {
+            service->covered_until = registry->world->now + registry->options.ttl_ns;
+        }
+        service->has_lease = has_lease;
+    }
+}
+
+void tn__registry_see(void *context, const struct tn__sight *sight)
+{
+    struct tn__registry *registry = context;
+    if (sight->kind == TN_SIGHT_STORED) {
+        see_stored(registry, sight->stored->command);
+    } else if (sight->kind == TN_SIGHT_NEW_CLUSTER) {
+        registry->first_stream = registry->world->streams_count;
+        registry->judged_count = tn__service_judge_model(registry->store)->events_count;
+    }
+}
+
+/* A recovery may have lost the close. */
+void tn__registry_judge_service(const struct tn__registry_service *service)
+{
+    const struct tn__registry *registry = service->program.registry;
+    const struct tn__etcd_pair *pair = find_pair(registry, service->put.key);
+    if (service->decisions.active_until > service->covered_until) {
+        BREAKS("registry.active", "a service counts on %" PRIu64 " ns that its lease may lack",
+               service->decisions.active_until - service->covered_until);
+    }
+    if (service->step == TN_REGISTRATION_END_CLOSED && pair != NULL &&
+        pair->lease == service->put.lease && service->close_number >= registry->first_stream) {
+        BREAKS("registry.closed", "a service is closed, and its key of revision %" PRId64 " stays",
+               pair->mod_revision);
+    }
+}
+
+bool tn__registry_has_keys(const struct tn__registry *registry)
+{
+    const struct tn__registry_service *end = registry->services + TN_REGISTRY_SERVICES;
+    bool has = true;
+    for (const struct tn__registry_service *one = registry->services; one < end; one++) {
+        const struct tn__etcd_pair *pair = find_pair(registry, one->put.key);
+        bool is_settled = !tn__registry_service_runs(one) && (pair == NULL || pair->lease == 0);
+        for (const struct tn__registry_service *owner = registry->services; owner < end; owner++) {
+            is_settled |= pair != NULL && pair->lease == owner->put.lease &&
+                          tn__registry_service_runs(owner) &&
+                          tn__span_compare(pair->value, owner->put.value) == 0 &&
+                          registry->world->now < owner->decisions.active_until;
+        }
+        has = has && is_settled;
+    }
+    return has;
+}
+
+/* ---- Watchers -------------------------------------------------------------------------------- */
+
+/* The first change of the registry among the model's events from `at` on; NULL: there is none. */
+static const struct tn__etcd_event *find_change(const struct tn__kv_model *model,
+                                                const struct tn__etcd_event *at)
+{
+    while (at < model->events + model->events_count && !is_in_registry(at->kv->key)) {
+        at++;
+    }
+    return at < model->events + model->events_count ? at : NULL;
+}
+
+/* The first change that the watcher lacks; NULL: it has all. */
+static const struct tn__etcd_event *find_due(const struct tn__registry_watcher *watcher)
+{
+    const struct tn__kv_model *model = tn__service_judge_model(watcher->program.registry->store);
+    size_t first = model->events_count;
+    while (first > 0 && model->events[first - 1].kv->mod_revision > watcher->delivered) {
+        first--;
+    }
+    return first < model->events_count ? find_change(model, &model->events[first]) : NULL;
+}
+
+static void judge_delivery(struct tn__registry_watcher *watcher)
+{
+    const struct tn__registry *registry = watcher->program.registry;
+    const struct tn__etcd_event *due = find_due(watcher);
+    for (size_t i = 0; i < watcher->message->events.count; i++) {
+        const struct tn__etcd_pair *got = watcher->message->events.at[i].kv;
+        if (due == NULL || due->kv->mod_revision != got->mod_revision ||
+            tn__span_compare(due->kv->key, got->key) != 0) {
+            BREAKS("watch.changes", "revision %" PRId64 " is delivered after %" PRId64,
+                   got->mod_revision, watcher->delivered);
+            return;
+        }
+        watcher->delivered = got->mod_revision;
+        due = find_change(tn__service_judge_model(registry->store), due + 1);
+    }
+}
+
+/* The model no longer has the history of a lost cluster, whose last messages may still arrive. */
+void tn__registry_judge_watcher(struct tn__registry_watcher *watcher)
+{
+    const struct tn__registry *registry = watcher->program.registry;
+    enum tn__watch_action_kind kind = watcher->action.kind;
+    if (watcher->list_number < registry->first_stream) {
+        if (kind == TN_WATCH_DO_DELIVER && watcher->stream->number >= registry->first_stream) {
+            BREAKS("watch.changes", "a watcher of a lost cluster gets changes of the new one");
+        }
+        return;
+    }
+    if (kind == TN_WATCH_DO_DELIVER) {
+        judge_delivery(watcher);
+    } else if (kind == TN_WATCH_DO_RESET_BEHIND || kind == TN_WATCH_DO_RESET_FOREIGN) {
+        BREAKS("watch.reset", "a watcher takes its store for a restored one");
+    }
+    const struct tn__etcd_event *due = find_due(watcher);
+    if (due != NULL && due->kv->mod_revision < watcher->client.next) {
+        BREAKS("watch.changes", "a watcher passes revision %" PRId64 ", which it lacks",
+               due->kv->mod_revision);
+    }
+}
+
+bool tn__registry_is_followed(const struct tn__registry *registry)
+{
+    bool is = true;
+    for (uint32_t i = 0; i < TN_REGISTRY_WATCHERS; i++) {
+        const struct tn__registry_watcher *watcher = &registry->watchers[i];
+        is = is && watcher->is_listed && watcher->list_number >= registry->first_stream &&
+             find_due(watcher) == NULL;
+    }
+    return is;
+}

@@ -1,0 +1,191 @@
+/* A simulated service as the host of its registration: see registry.h. Each step has one round over
+ * the endpoints. */
+#include "sim/registry/registry_internal.h"
+
+static void take_step(struct tn__registry_service *service, enum tn__registration_step step);
+
+/* ---- Requests -------------------------------------------------------------------------------- */
+
+static void send_if_unchanged(struct tn__registry_service *service, struct tn__etcd_request_op op,
+                              tn_time deadline)
+{
+    struct tn__etcd_compare unchanged = {.result = TN_ETCD_EQUAL,
+                                         .target = TN_ETCD_COMPARE_MOD,
+                                         .key = service->put.key,
+                                         .which = 4 + TN_ETCD_COMPARE_MOD,
+                                         .mod_revision = service->revision};
+    const struct tn__etcd_txn_request txn = {.compare = {&unchanged, 1}, .success = {&op, 1}};
+    tn__registry_call(&service->program, "KV/Txn", &txn, deadline);
+}
+
+/* An endpoint gets half of the round's remaining time, and the first put all of it. */
+static void send_step(struct tn__registry_service *service)
+{
+    struct tn__registry_program *program = &service->program;
+    tn_time deadline = (program->registry->world->now + service->round_end) / 2;
+    int64_t lease = service->put.lease;
+    int64_t seconds = (int64_t)(service->decisions.ttl_ns / TN_SECOND);
+    struct tn__etcd_delete_range_request deletion = {.key = service->put.key};
+    switch (service->step) {
+    case TN_REGISTRATION_DO_GRANT:
+        tn__registry_call(program, "Lease/LeaseGrant",
+                          &(struct tn__etcd_lease_grant_request){.ttl = seconds, .id = lease},
+                          deadline);
+        break;
+    case TN_REGISTRATION_DO_PUT:
+        tn__registry_call(program, "KV/Put", &service->put, service->round_end);
+        break;
+    case TN_REGISTRATION_DO_RENEW:
+        tn__registry_call(program, "Lease/LeaseKeepAlive",
+                          &(struct tn__etcd_lease_keep_alive_request){lease}, deadline);
+        break;
+    case TN_REGISTRATION_DO_READ:
+        tn__registry_call(program, "KV/Range",
+                          &(struct tn__etcd_range_request){.key = service->put.key}, deadline);
+        break;
+    case TN_REGISTRATION_DO_WRITE:
+        send_if_unchanged(
+            service, (struct tn__etcd_request_op){TN_ETCD_OP_PUT, .request_put = &service->put},
+            deadline);
+        break;
+    case TN_REGISTRATION_DO_DELETE:
+        send_if_unchanged(service,
+                          (struct tn__etcd_request_op){TN_ETCD_OP_DELETE_RANGE,
+                                                       .request_delete_range = &deletion},
+                          deadline);
+        break;
+    default:
+        tn__registry_call(program, "Lease/LeaseRevoke",
+                          &(struct tn__etcd_lease_revoke_request){lease}, deadline);
+        break;
+    }
+}
+
+/* ---- Answers --------------------------------------------------------------------------------- */
+
+static enum tn__registration_outcome decode_read(struct tn__registry_service *service,
+                                                 const struct tn__etcd_range_response *range)
+{
+    const struct tn__etcd_pair *pair = range->kvs.count > 0 ? range->kvs.at : NULL;
+    service->revision = pair != NULL ? pair->mod_revision : 0;
+    if (pair == NULL || pair->lease != service->put.lease) {
+        return pair == NULL       ? TN_REGISTRATION_GOT_MISSING
+               : pair->lease == 0 ? TN_REGISTRATION_GOT_UNLEASED
+                                  : TN_REGISTRATION_GOT_SUCCESSOR;
+    }
+    return tn__span_compare(pair->value, service->put.value) == 0 ? TN_REGISTRATION_GOT_SAME
+                                                                  : TN_REGISTRATION_GOT_OTHER_VALUE;
+}
+
+static enum tn__registration_outcome decode(struct tn__registry_service *service,
+                                            const void *response, enum tn__etcd_error error)
+{
+    if (response == NULL) {
+        return error == TN_ETCD_ERROR_LEASE_NOT_FOUND ? TN_REGISTRATION_GOT_NO_LEASE
+               : error == TN_ETCD_ERROR_LEASE_EXISTS  ? TN_REGISTRATION_GOT_CONFLICT
+                                                      : TN_REGISTRATION_GOT_FAILURE;
+    }
+    const struct tn__etcd_lease_keep_alive_response *renewal = response;
+    const struct tn__etcd_txn_response *txn = response;
+    switch (service->step) {
+    case TN_REGISTRATION_DO_RENEW:
+        service->covered_until = tn__larger(
+            service->covered_until, service->program.sent_at + (tn_time)renewal->ttl * TN_SECOND);
+        return renewal->ttl > 0 ? TN_REGISTRATION_GOT_OK : TN_REGISTRATION_GOT_NO_LEASE;
+    case TN_REGISTRATION_DO_READ:
+        return decode_read(service, response);
+    case TN_REGISTRATION_DO_WRITE:
+    case TN_REGISTRATION_DO_DELETE:
+        return txn->succeeded ? TN_REGISTRATION_GOT_OK : TN_REGISTRATION_GOT_CONFLICT;
+    default:
+        return TN_REGISTRATION_GOT_OK;
+    }
+}
+
+static void end_request(struct tn__registry_program *program, const void *response,
+                        enum tn__etcd_error error)
+{
+    struct tn__registry_service *service = (struct tn__registry_service *)program;
+    const struct tn__world *world = program->registry->world;
+    uint64_t *counts = program->registry->counts.of;
+    enum tn__registration_outcome outcome = decode(service, response, error);
+    if (outcome == TN_REGISTRATION_GOT_FAILURE) {
+        program->endpoint = (program->endpoint + 1) % world->nodes_count;
+        if (++service->tried_count < world->nodes_count &&
+            service->step != TN_REGISTRATION_DO_PUT) {
+            send_step(service);
+            return;
+        }
+    }
+    bool is_ok = outcome == TN_REGISTRATION_GOT_OK;
+    counts[TN_REGISTRY_KEY_REPAIRED] +=
+        is_ok && service->step == TN_REGISTRATION_DO_WRITE && service->revision == 0;
+    counts[TN_REGISTRY_LEASE_REGRANTED] +=
+        is_ok && service->decisions.state == TN_REGISTRATION_GRANTING;
+    counts[TN_REGISTRY_SUPERSEDED] += outcome == TN_REGISTRATION_GOT_SUCCESSOR;
+    take_step(service, tn__registration_report(&service->decisions, outcome, world->now));
+}
+
+/* ---- Steps ----------------------------------------------------------------------------------- */
+
+static void begin_check(void *context, uint64_t unused)
+{
+    (void)unused;
+    struct tn__registry_service *service = context;
+    take_step(service,
+              tn__registration_check(&service->decisions, service->program.registry->world->now));
+}
+
+static void take_step(struct tn__registry_service *service, enum tn__registration_step step)
+{
+    struct tn__registry *registry = service->program.registry;
+    struct tn__world *world = registry->world;
+    service->step = step;
+    tn__registry_judge_service(service);
+    registry->counts.of[TN_REGISTRY_CLOSED] += step == TN_REGISTRATION_END_CLOSED;
+    if (step == TN_REGISTRATION_DO_WAIT) {
+        tn__world_plan(world, &service->program.timer,
+                       tn__larger(service->decisions.check_at, world->now), begin_check, service,
+                       0);
+    } else if (service->decisions.state != TN_REGISTRATION_ENDED) {
+        service->round_end = world->now + tn__registration_round_ns(&service->decisions);
+        service->tried_count = 0;
+        send_step(service);
+    }
+}
+
+void tn__registry_service_start(struct tn__registry_service *service)
+{
+    struct tn__registry *registry = service->program.registry;
+    service->program.done = end_request;
+    service->program.endpoint =
+        (uint32_t)tn__registry_below(registry, registry->world->nodes_count);
+    service->put.lease = (int64_t)(tn__random_next(&registry->random) >> 1 | 1U);
+    service->put.value = tn__registry_new_value(registry);
+    service->has_lease = false;
+    service->covered_until = 0;
+    take_step(service, tn__registration_start(&service->decisions, registry->options.ttl_ns,
+                                              registry->world->now));
+}
+
+void tn__registry_service_update(struct tn__registry_service *service)
+{
+    service->put.value = tn__registry_new_value(service->program.registry);
+    tn__registration_update(&service->decisions);
+    if (service->step == TN_REGISTRATION_DO_WAIT) {
+        take_step(service, service->step);
+    }
+}
+
+void tn__registry_service_close(struct tn__registry_service *service)
+{
+    tn__registry_hang_up(&service->program);
+    service->close_number = service->program.registry->world->streams_count;
+    take_step(service, tn__registration_close(&service->decisions));
+}
+
+void tn__registry_service_kill(struct tn__registry_service *service)
+{
+    tn__registry_hang_up(&service->program);
+    service->decisions.state = TN_REGISTRATION_ENDED;
+}
