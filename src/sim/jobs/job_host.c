@@ -357,6 +357,7 @@ void tn__job_repeat(struct tn__job *job)
         .timeout_ns = TN_JOBS_TIMEOUT_NS,
         .mode = job->plan.mode,
         .is_detached = job->plan.is_detached,
+        .limits_tries = job->plan.limits_tries,
         .has_outer = job->plan.outer != NULL && job->plan.is_durable,
         .has_durable_outer = job->plan.outer != NULL && !job->plan.is_durable,
         .is_durable = job->plan.is_durable};

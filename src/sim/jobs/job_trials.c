@@ -7,6 +7,7 @@
 #define TAKEOVER_EXTRA_NS (2 * TN_SECOND)
 #define FREE_LOCK_NS (120 * TN_SECOND) /* waits of killed jobs may come first */
 #define REPEATED_LOCKS 4U
+#define VOTE_ROUND_TRIPS 4U /* two phases, and the time for a write in each */
 
 struct trial {
     struct tn__jobs *jobs;
@@ -18,6 +19,7 @@ struct trial {
     uint32_t voters_count;
     bool is_durable;
     tn_time lease_ns; /* for so long the cluster keeps a lock, on the slowest clock */
+    tn_time round_trip_ns;
 };
 
 static void run_for(const struct trial *trial, tn_time span)
@@ -159,6 +161,26 @@ static void try_frozen_endpoint(const struct trial *trial)
                  "a program waits for a frozen endpoint more than once");
 }
 
+/* The first job shows that no wait of a killed job is left. The endpoints share a job's timeout, so
+ * the second job has only one if a share is too short for a vote. */
+static void try_short_wait(const struct trial *trial)
+{
+    if (!start_holder(trial)) {
+        return;
+    }
+    clean_up(trial);
+    struct tn__job *job = trial->holder;
+    struct tn__job_plan plan = plan_service(trial);
+    plan.wait_ns = tn__jobs_pick_short_wait(trial->jobs);
+    plan.work_ns = TN_MILLISECOND;
+    plan.limits_tries = true;
+    plan.has_balancer = plan.has_one_member =
+        VOTE_ROUND_TRIPS * trial->round_trip_ns > TN_JOBS_TIMEOUT_NS / trial->world->nodes_count;
+    tn__job_start(job, &plan);
+    (void)await(trial, &job->is_active, false, FREE_LOCK_NS);
+    (void)expect(trial, job->has_run, "job.runs", "a short wait does not get a free lock");
+}
+
 static uint64_t count_waits(const struct trial *trial)
 {
     uint64_t count = 0;
@@ -204,10 +226,11 @@ static void try_reason(const struct trial *trial)
                  "a job does not report that its member is silent");
 }
 
-void tn__jobs_try(struct tn__jobs *jobs, const struct tn__service_judge *store)
+void tn__jobs_try(struct tn__jobs *jobs, const struct tn__service_judge *store,
+                  tn_time round_trip_ns)
 {
-    static void (*const trials[])(const struct trial *trial) = {try_takeover, try_frozen_endpoint,
-                                                                try_giving_up, try_reason};
+    static void (*const trials[])(const struct trial *trial) = {
+        try_takeover, try_short_wait, try_frozen_endpoint, try_giving_up, try_reason};
     if (jobs == NULL) {
         return;
     }
@@ -215,6 +238,7 @@ void tn__jobs_try(struct tn__jobs *jobs, const struct tn__service_judge *store)
     struct trial trial = {.jobs = jobs,
                           .world = world,
                           .store = store,
+                          .round_trip_ns = round_trip_ns,
                           .holder = &jobs->all[0],
                           .standby = &jobs->all[1]};
     if (world->lasting != 0 || !tn__jobs_can_spare_voter(world)) {

@@ -7,20 +7,27 @@
 
 #define SERVICE_LOCKS_MAX 16U
 
+tn_time tn__jobs_pick_short_wait(struct tn__jobs *jobs)
+{
+    return 1 + tn__jobs_below(jobs, TN_SECOND >> tn__jobs_below(jobs, 10));
+}
+
 static struct tn__job_plan pick_plan(struct tn__jobs *jobs, tn_time lease_ns)
 {
     static const struct tn__durable_mode modes[] = {{TN_DURABLE_WRITER, 0},
                                                     {TN_DURABLE_WRITER, 0},
                                                     {TN_DURABLE_READER, 0},
                                                     {TN_DURABLE_LIMITED, 2}};
-    const tn_time waits[] = {TN_LOCK_ONCE, 2 * lease_ns, TN_TIME_NEVER, TN_TIME_NEVER};
+    const tn_time waits[] = {TN_LOCK_ONCE, tn__jobs_pick_short_wait(jobs), 2 * lease_ns,
+                             TN_TIME_NEVER, TN_TIME_NEVER};
     const tn_time ttls[] = {0, 0, lease_ns / 4 * 3, 2 * lease_ns};
     struct tn__job_plan plan = {0};
     plan.is_durable = jobs->world->options.store != 0 && tn__jobs_below(jobs, 3) != 0;
     plan.mode = modes[plan.is_durable ? tn__jobs_below(jobs, 4) : 0];
     plan.has_balancer = tn__jobs_below(jobs, 4) == 0;
     plan.first = (uint32_t)tn__jobs_below(jobs, jobs->world->nodes_count);
-    plan.wait_ns = waits[tn__jobs_below(jobs, 4)];
+    plan.wait_ns = waits[tn__jobs_below(jobs, 5)];
+    plan.limits_tries = tn__jobs_below(jobs, 2) == 0;
     plan.work_ns = tn__jobs_below(jobs, 3 * lease_ns);
     plan.ttl_ns = plan.is_durable ? 0 : ttls[tn__jobs_below(jobs, 4)];
     plan.is_detached = tn__jobs_below(jobs, 8) == 0;

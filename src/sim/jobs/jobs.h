@@ -4,9 +4,10 @@
  * the world has a store. It has its own clock, and either all members as its endpoints, or one load
  * balancer that passes a closed connection on late. Under faults, jobs are started, cancelled and
  * killed at random, their answers are late, and operators delete the keys of holders and waiters.
- * Some have a TTL, or are detached. Some are services, which take one short lock after the other,
- * and so trust their endpoint. They share their name with the hostile clients of lock_clients.h. A
- * world without disks has only the token 0, so no rule of plain locks reads a token.
+ * Some have a TTL, wait for less than a second, or are detached. Some are services, which take one
+ * short lock after the other, and so trust their endpoint. They share their name with the hostile
+ * clients of lock_clients.h. A world without disks has only the token 0, so no rule of plain locks
+ * reads a token.
  *
  * Judged all the time:
  *   job.alone     the processes of two jobs run together only if their modes allow it, or if their
@@ -29,7 +30,7 @@
  *   job.place     a standby does not leave a member that is well
  *   job.memory    a frozen endpoint costs a program one timeout, however many locks it takes
  *   job.gone      no member keeps the wait of a job that has given up
- *   job.runs      a job gets a free lock */
+ *   job.runs      a job gets a free lock, even if its wait is too short for a vote */
 #ifndef TN_SIM_JOBS_H
 #define TN_SIM_JOBS_H
 
@@ -75,10 +76,12 @@ void tn__jobs_stop(struct tn__jobs *jobs);
  * a voter during the trials, so an earlier result does not hold. */
 bool tn__jobs_can_spare_voter(const struct tn__world *world);
 
-/* Run the trials, if the cluster can spare any one member. */
-void tn__jobs_try(struct tn__jobs *jobs, const struct tn__service_judge *store);
+/* Run the trials, if the cluster can spare any one member. `round_trip_ns` is the longest one
+ * between sound members. */
+void tn__jobs_try(struct tn__jobs *jobs, const struct tn__service_judge *store,
+                  tn_time round_trip_ns);
 
-/* Run the trial of job.keeps. `round_trip_ns` is the longest one between sound members. */
+/* Run the trial of job.keeps. */
 void tn__jobs_try_outages(struct tn__jobs *jobs, struct tn__faults *faults, tn_time round_trip_ns);
 
 struct tn__jobs_counts tn__jobs_counts(const struct tn__jobs *jobs);

@@ -29,6 +29,7 @@
 struct tn__job_plan {
     bool is_durable;
     bool is_detached;
+    bool limits_tries;
     bool has_balancer;
     bool has_one_member;         /* with `has_balancer`: its one address leads only to `first` */
     const struct tn__job *outer; /* of the other kind, whose command has started this job */
@@ -144,6 +145,9 @@ static inline uint64_t tn__jobs_below(struct tn__jobs *jobs, uint64_t bound)
 {
     return tn__random_below(&jobs->random, bound);
 }
+
+/* A wait of up to a second. Many are too short for a vote of the members. */
+tn_time tn__jobs_pick_short_wait(struct tn__jobs *jobs);
 
 /* Would the store, if there is one, keep its quorum without any one member? A member that has lost
  * its log may have no vote there, and a learner of the log has none. */

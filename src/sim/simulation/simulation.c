@@ -452,7 +452,8 @@ static void run_healed(struct tn__simulation *simulation)
         tn__simulation_try_store(simulation);
     }
     try_leaders(simulation);
-    tn__jobs_try(simulation->jobs, simulation->service);
+    tn__jobs_try(simulation->jobs, simulation->service,
+                 tn__faults_round_trip_ns(&simulation->swarm.faults));
     tn__jobs_try_kinds(simulation->jobs, simulation->faults);
 }
 
