@@ -55,7 +55,8 @@ static struct tn__judged_question *find_question(const struct tn__service_judge 
 
 /* ---- Renewals (Y2) --------------------------------------------------------------------------- */
 
-/* An only voter is a majority without any note. */
+/* An only voter is a majority without any note. It is that as soon as it has executed the change,
+ * and so before its next turn. */
 void tn__judge_only_voter(struct tn__service_judge *judge, const struct tn__sight *sight)
 {
     const struct tn__executor *executor =
