@@ -47,6 +47,8 @@ static void Few_seeds_and_narrowed_runs_have_no_floor(void **state)
     assert_false(is_missed(1000, 0, (struct tn__simulation_request){.swarm.nodes = 3}));
     assert_false(
         is_missed(1000, 0, (struct tn__simulation_request){.swarm.workload = TN_WORKLOAD_JOBS}));
+    assert_false(is_missed(
+        1000, 0, (struct tn__simulation_request){.swarm.workload = TN_WORKLOAD_REGISTRY}));
     assert_false(is_missed(1000, 0, (struct tn__simulation_request){.events_max = 100}));
 }
 

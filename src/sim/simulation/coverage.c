@@ -46,6 +46,7 @@ bool tn__coverage_is_missed(const struct tn__coverage *coverage, uint32_t row,
         request->swarm.nodes != 0 || request->swarm.without != 0 ||
         request->swarm.workload == TN_WORKLOAD_JOBS ||
         request->swarm.workload == TN_WORKLOAD_WRITES ||
+        request->swarm.workload == TN_WORKLOAD_REGISTRY ||
         (request->swarm.is_slow && tn__coverage_state(row).scope != TN_SCOPE_SLOW)) {
         return false;
     }
