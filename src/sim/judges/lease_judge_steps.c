@@ -117,6 +117,9 @@ void tn__judge_report(struct tn__lease_judge *judge, const struct tn__sight *sig
     if (sight->item->configuration > process->node_file.record.configuration) {
         BROKEN("J5", "reports a version of the voters that it has not stored", no_ballot);
     }
+    /* J6: the node may crash before its notice of this version. */
+    uint32_t *newest = &judge->newest[sight->process];
+    *newest = sight->item->configuration > *newest ? sight->item->configuration : *newest;
     for (uint32_t name = 0; name < judge->names_count; name++) {
         const struct promise *promise = promise_of(judge, sight->process, name);
         if (promise->ballot.counter > sight->item->promised.counter) {
