@@ -345,6 +345,9 @@ enum tn_watch_kind {
 struct tn_watch_event {
     enum tn_watch_kind kind;
     struct tn_pair pair; /* LIST_BEGIN, LIST_END: an empty key, and the revision of the list */
+    /* Further events of this transaction or list follow. Use your copy of the keys only after an
+     * event without it: then the copy is a state that the store has had. */
+    bool more;
 };
 
 /* Watch a key, or with `is_prefix` all keys that begin with it. With `revision` 0, the watch lists

@@ -35,7 +35,7 @@ _tenure() {
     status) options+=" --groups" ;;
     top) options+=" --table --duration --once --minutes --control" ;;
     lease | quota) options+=" --leases-of" ;;
-    register) options+=" --ttl" ;;
+    register) options+=" --ttl --check" ;;
     du) options+=" --limit --delimiter" ;;
     get) options+=" --prefix --rev --limit --keys-only --serializable" ;;
     put) options+=" --ttl --lease --guard --ends-with-guard" ;;

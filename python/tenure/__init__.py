@@ -27,6 +27,7 @@ tests its state machine. docs/guides/python.md has more, docs/reference/python_a
 from . import _exit, aio  # noqa: F401
 from ._client import Client
 from ._errors import Compacted, Conflict, Error, LockLost, LockTaken, OutcomeUnknown
+from ._follower import Follower, Snapshot
 from ._holding import Holding
 from ._locks import DurableLock, Lock
 from ._registration import Registration
@@ -37,9 +38,9 @@ from ._version import __version__  # noqa: F401
 from ._watch import Watch
 
 __all__ = ["DELETE", "LIST_BEGIN", "LIST_END", "MISSING", "PUT", "Client", "Compacted", "Conflict",
-           "Delete", "DurableLock", "Error", "Event", "Guard", "Holder", "Holding", "Kind",
-           "Listing", "Lock", "LockLost", "LockTaken", "OutcomeUnknown", "Pair", "Put",
-           "Registration", "Watch"]
+           "Delete", "DurableLock", "Error", "Event", "Follower", "Guard", "Holder", "Holding",
+           "Kind", "Listing", "Lock", "LockLost", "LockTaken", "OutcomeUnknown", "Pair", "Put",
+           "Registration", "Snapshot", "Watch"]
 
 # Tracebacks and pickles have the public name of a class.
 for _public in map(globals().get, __all__):

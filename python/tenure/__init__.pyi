@@ -3,16 +3,16 @@ import builtins
 from dataclasses import dataclass
 from enum import Enum
 from os import PathLike
-from typing import Any, Callable, Iterable, Literal, NamedTuple, TypeVar, overload
+from typing import Any, Callable, Iterable, Iterator, Literal, Mapping, NamedTuple, TypeVar, overload
 
 from typing_extensions import Final, TypeAlias
 
 from . import aio as aio
 
 __all__ = ["DELETE", "LIST_BEGIN", "LIST_END", "MISSING", "PUT", "Client", "Compacted", "Conflict",
-           "Delete", "DurableLock", "Error", "Event", "Guard", "Holder", "Holding", "Kind",
-           "Listing", "Lock", "LockLost", "LockTaken", "OutcomeUnknown", "Pair", "Put",
-           "Registration", "Watch"]
+           "Delete", "DurableLock", "Error", "Event", "Follower", "Guard", "Holder", "Holding",
+           "Kind", "Listing", "Lock", "LockLost", "LockTaken", "OutcomeUnknown", "Pair", "Put",
+           "Registration", "Snapshot", "Watch"]
 __version__: str
 
 _Path: TypeAlias = str | bytes | PathLike[str] | PathLike[bytes]
@@ -71,6 +71,8 @@ class Event(NamedTuple):
     revision: int
     @property
     def text(self) -> str: ...
+    @property
+    def more(self) -> bool: ...
 
 @dataclass(frozen=True)
 class Put:
@@ -104,6 +106,22 @@ class Watch:
     def __enter__(self) -> Watch: ...
     def __exit__(self, *_: object) -> None: ...
 
+class Snapshot(Mapping[str, Pair]):
+    revision: int
+    def __init__(self, pairs: dict[str, Pair], revision: int) -> None: ...
+    def __getitem__(self, key: str) -> Pair: ...
+    def __iter__(self) -> Iterator[str]: ...
+    def __len__(self) -> int: ...
+
+class Follower:
+    def __init__(self, copy: Any) -> None: ...
+    def snapshot(self) -> Snapshot: ...
+    @property
+    def in_touch(self) -> bool: ...
+    def close(self) -> None: ...
+    def __enter__(self) -> Follower: ...
+    def __exit__(self, *_: object) -> None: ...
+
 class Registration:
     def __init__(self, entry: Any) -> None: ...
     @property
@@ -132,6 +150,8 @@ class _KeyCalls:
     def guard(self, lock: DurableLock) -> Guard: ...
     def watch(self, key: str | bytes, *, prefix: bool = ...,
               revision: int | None = ...) -> Watch: ...
+    def follow(self, prefix: str | bytes, on_change: Callable[[Follower], object] | None = ..., *,
+               timeout: float | None = ...) -> Follower: ...
 
 class Client(_KeyCalls):
     timeout: float

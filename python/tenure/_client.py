@@ -9,6 +9,7 @@ from typing import Any, Callable, Iterable
 from ._access import _Access
 from ._environment import _options_of_environment
 from ._errors import _check_seconds
+from ._follower import Follower, _copy_of
 from ._holding import Holding
 from ._keys import _delete, _get, _list, _write
 from ._leader import _LEADER_TABLE, _LeaderClaim
@@ -206,3 +207,15 @@ class Client:
         keys, and then reports each later change. With `revision` it reports the changes from that
         revision on instead. This call does not wait: the watch raises the cluster's errors."""
         return Watch(_Stream(self._access, key, prefix, revision))
+
+    def follow(self, prefix: str | bytes, on_change: Callable[[Follower], Any] | None = None, *,
+               timeout: float | None = None) -> Follower:
+        """Keep a copy of the keys that begin with `prefix`. Returns when the first list is whole,
+        and `timeout` limits only the waits for that.
+
+        A thread keeps the copy up to date until close(). It calls on_change(follower) after each
+        list and each transaction. An exception of that function is logged, and ends nothing."""
+        copy = _run(_copy_of(self._access, _BLOCKING, prefix, on_change, timeout))
+        follower = Follower(copy)
+        copy.start(None if on_change is None else functools.partial(on_change, follower))
+        return follower

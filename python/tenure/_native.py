@@ -77,7 +77,7 @@ class _Write(Structure):
 
 
 class _WatchEvent(Structure):
-    _fields_ = [("kind", c_int), ("pair", _Pair)]
+    _fields_ = [("kind", c_int), ("pair", _Pair), ("more", c_bool)]
 
 
 class _Operation(Structure):

@@ -55,6 +55,19 @@ class Event(NamedTuple):
     def text(self) -> str:
         return _text(self.value)
 
+    @property
+    def more(self) -> bool:
+        """Do further events of this transaction or list follow?"""
+        return isinstance(self, _EventWithMore)
+
+
+class _EventWithMore(Event):
+    """An event is a tuple of four, so `more` is no field."""
+    __slots__ = ()
+
+    def __repr__(self) -> str:
+        return f"{repr(Event(*self))[:-1]}, more=True)"
+
 
 @dataclasses.dataclass(frozen=True)
 class Put:

@@ -10,7 +10,7 @@ from ._errors import Error, _check_seconds, _log
 from ._native import (_COMPACTED, _SIZES, _TIMEOUT, _WHY_BYTES, _api, _failure, _Kind, _Operation,
                       _Result, _WatchCallPointer, _WatchEvent, _Why)
 from ._threads import now
-from ._values import Event, Kind, _bytes, _check_number, _check_prefix, _fields
+from ._values import Event, Kind, _bytes, _check_number, _check_prefix, _EventWithMore, _fields
 from ._waiting import _BLOCKING, _run, _Waiter
 
 _KINDS = {kind.value: kind for kind in Kind}
@@ -77,7 +77,8 @@ class _Stream:
             error = _api().watch_next(result.watch, 0, address, self._why, _WHY_BYTES)
             if address.value:
                 event = _WatchEvent.from_address(address.value)
-                return Event(_KINDS[event.kind], *_fields(event.pair))
+                make = _EventWithMore if event.more else Event
+                return make(_KINDS[event.kind], *_fields(event.pair))
             if error == _TIMEOUT:
                 return None
             why, code = self._why.value, _api().watch_code(result.watch)

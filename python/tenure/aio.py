@@ -11,11 +11,14 @@ Cancelling a task cancels its call. A write that was already sent may have been 
 """
 from __future__ import annotations
 
+import asyncio
 import builtins
-from typing import Any, Iterable, TypeVar
+import inspect
+from typing import Any, Callable, Iterable, TypeVar
 
 from . import _client
 from ._environment import _options_of_environment
+from ._follower import _copy_of, _Following
 from ._keys import _delete, _get, _list, _write
 from ._locks import DurableLock, Lock, _who
 from ._registration import _Entry, _register
@@ -23,7 +26,7 @@ from ._values import Delete, Event, Guard, Holder, Listing, Pair, Put
 from ._waiting import _IN_TASK, _after
 from ._watch import _Stream
 
-__all__ = ["Client", "Registration", "Watch"]
+__all__ = ["Client", "Follower", "Registration", "Watch"]
 
 _Lock = TypeVar("_Lock", Lock, DurableLock)
 
@@ -107,6 +110,38 @@ class Client:
     def watch(self, key: str | bytes, *, prefix: bool = False,
               revision: int | None = None) -> Watch:
         return Watch(_Stream(self._access, key, prefix, revision))
+
+    async def follow(self, prefix: str | bytes, on_change: Callable[[Follower], Any] | None = None,
+                     *, timeout: float | None = None) -> Follower:
+        """`on_change` runs in this event loop, and may be a coroutine function."""
+        copy = await _copy_of(self._access, _IN_TASK, prefix, on_change, timeout)
+        follower, loop = Follower(copy), asyncio.get_running_loop()
+
+        async def call() -> None:
+            if on_change is not None and inspect.isawaitable(result := on_change(follower)):
+                await result
+
+        def report() -> None:
+            if loop.is_closed():
+                copy.stream.close()
+            else:
+                asyncio.run_coroutine_threadsafe(call(), loop).result()
+
+        copy.start(None if on_change is None else report)
+        return follower
+
+
+class Follower(_Following):
+    """tenure.Follower, for `async with`. Its snapshot() needs no `await`."""
+
+    async def close(self) -> None:
+        self._copy.stream.close()
+
+    async def __aenter__(self) -> Follower:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
 
 
 class Registration:

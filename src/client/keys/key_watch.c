@@ -443,6 +443,17 @@ enum tn__key_watch_result tn__key_watch_read(struct tn__key_watch *watch, json_t
     return result;
 }
 
+static int64_t revision_at(const json_t *events, size_t index)
+{
+    return tn__json_integer(json_object_get(json_array_get(events, index), "kv"), "mod_revision");
+}
+
+bool tn__key_watch_has_more(const json_t *events, size_t index)
+{
+    return index + 1 < json_array_size(events) &&
+           revision_at(events, index + 1) == revision_at(events, index);
+}
+
 void tn__key_watch_disconnect(struct tn__key_watch *watch)
 {
     close_stream(watch);

@@ -51,6 +51,9 @@ void tn__key_watch_listed(struct tn__key_watch *watch, tn_time begun_at);
  * The caller gets a warning when the watch may be out of date. */
 enum tn__key_watch_result tn__key_watch_read(struct tn__key_watch *watch, json_t **message);
 
+/* Does a change of the same revision follow this one, among the events of a message? */
+bool tn__key_watch_has_more(const json_t *events, size_t index);
+
 /* Close the stream. */
 void tn__key_watch_disconnect(struct tn__key_watch *watch);
 

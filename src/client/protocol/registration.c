@@ -12,6 +12,7 @@ static enum tn__registration_step registration_enter(struct tn__registration *re
         [TN_REGISTRATION_FIRST_PUT] = TN_REGISTRATION_DO_PUT,
         [TN_REGISTRATION_ABORTING] = TN_REGISTRATION_DO_REVOKE,
         [TN_REGISTRATION_WAITING] = TN_REGISTRATION_DO_WAIT,
+        [TN_REGISTRATION_WITHDRAWING] = TN_REGISTRATION_DO_REVOKE,
         [TN_REGISTRATION_RENEWING] = TN_REGISTRATION_DO_RENEW,
         [TN_REGISTRATION_GRANTING] = TN_REGISTRATION_DO_GRANT,
         [TN_REGISTRATION_READING] = TN_REGISTRATION_DO_READ,
@@ -48,11 +49,42 @@ enum tn__registration_step tn__registration_start(struct tn__registration *regis
     return registration_begin(registration, TN_REGISTRATION_FIRST_GRANT, now);
 }
 
+enum tn__registration_step tn__registration_start_withdrawn(struct tn__registration *registration,
+                                                            tn_time ttl_ns, tn_time now)
+{
+    enum tn__registration_step step = tn__registration_start(registration, ttl_ns, now);
+    registration->is_withdrawn = registration->takes_over = true;
+    return step;
+}
+
 enum tn__registration_step tn__registration_check(struct tn__registration *registration,
                                                   tn_time now)
 {
     tn_assert(registration->state == TN_REGISTRATION_WAITING);
+    if (registration->is_withdrawn) {
+        registration->check_at = TN_TIME_NEVER;
+        return registration_enter(registration, TN_REGISTRATION_WITHDRAWING);
+    }
     return registration_begin(registration, TN_REGISTRATION_RENEWING, now);
+}
+
+enum tn__registration_outcome tn__registration_find_other(struct tn__registration *registration,
+                                                          int64_t lease)
+{
+    if (registration->predecessor == 0) {
+        registration->predecessor = lease;
+    }
+    return registration->takes_over && lease == registration->predecessor
+               ? TN_REGISTRATION_GOT_PREDECESSOR
+               : TN_REGISTRATION_GOT_SUCCESSOR;
+}
+
+void tn__registration_offer(struct tn__registration *registration, bool is_offered)
+{
+    if (registration->is_withdrawn == is_offered) {
+        registration->is_withdrawn = !is_offered;
+        registration->active_until = registration->check_at = 0;
+    }
 }
 
 void tn__registration_update(struct tn__registration *registration)
@@ -77,17 +109,19 @@ tn_time tn__registration_round_ns(const struct tn__registration *registration)
 static enum tn__registration_step registration_succeed(struct tn__registration *registration)
 {
     registration->health = TN_REGISTRATION_IS_WELL;
+    registration->has_had_key = true;
     registration->active_until = registration->began_at + registration->ttl_ns;
     return registration_enter(registration, TN_REGISTRATION_WAITING);
 }
 
-/* Other trouble stays: else each try at a full store would warn twice. */
+/* Other trouble stays: else each try at a full store would warn twice. After a withdrawal no key is
+ * expected. */
 static void registration_note_loss(struct tn__registration *registration)
 {
-    registration->active_until = 0;
-    if (registration->health == TN_REGISTRATION_IS_WELL) {
+    if (registration->health == TN_REGISTRATION_IS_WELL && registration->active_until != 0) {
         registration->health = TN_REGISTRATION_IS_LOST;
     }
+    registration->active_until = 0;
 }
 
 static enum tn__registration_step registration_retry(struct tn__registration *registration,
@@ -98,6 +132,18 @@ static enum tn__registration_step registration_retry(struct tn__registration *re
     return registration_enter(registration, TN_REGISTRATION_WAITING);
 }
 
+static enum tn__registration_step registration_fail(struct tn__registration *registration,
+                                                    enum tn__registration_outcome outcome,
+                                                    tn_time now)
+{
+    bool is_denied = outcome == TN_REGISTRATION_GOT_DENIAL;
+    registration->health = is_denied && !registration->has_had_key ? TN_REGISTRATION_IS_DENIED
+                           : is_denied || outcome == TN_REGISTRATION_GOT_REFUSAL
+                               ? TN_REGISTRATION_IS_REFUSED
+                               : TN_REGISTRATION_IS_UNSERVED;
+    return registration_retry(registration, now);
+}
+
 static enum tn__registration_step registration_in_start(struct tn__registration *registration,
                                                         enum tn__registration_outcome outcome,
                                                         tn_time now)
@@ -105,9 +151,14 @@ static enum tn__registration_step registration_in_start(struct tn__registration 
     bool is_done = outcome == TN_REGISTRATION_GOT_OK;
     if (registration->state == TN_REGISTRATION_FIRST_GRANT &&
         outcome != TN_REGISTRATION_GOT_CANCELLED) {
-        return is_done || outcome == TN_REGISTRATION_GOT_CONFLICT
-                   ? registration_enter(registration, TN_REGISTRATION_FIRST_PUT)
-                   : registration_end(registration, TN_REGISTRATION_END_NOT_STARTED);
+        if (!is_done && outcome != TN_REGISTRATION_GOT_CONFLICT) {
+            return registration_end(registration, TN_REGISTRATION_END_NOT_STARTED);
+        }
+        if (registration->is_withdrawn) {
+            registration->check_at = TN_TIME_NEVER;
+            return registration_enter(registration, TN_REGISTRATION_WAITING);
+        }
+        return registration_enter(registration, TN_REGISTRATION_FIRST_PUT);
     }
     if (outcome == TN_REGISTRATION_GOT_NO_LEASE) { /* the put has taken longer than the TTL */
         return registration_begin(registration, TN_REGISTRATION_FIRST_GRANT, now);
@@ -120,12 +171,20 @@ static enum tn__registration_step registration_in_check(struct tn__registration 
                                                         enum tn__registration_outcome outcome,
                                                         tn_time now)
 {
+    bool has_written =
+        registration->state == TN_REGISTRATION_WRITING && outcome == TN_REGISTRATION_GOT_OK;
+    if (has_written ||
+        (outcome >= TN_REGISTRATION_GOT_SAME && outcome != TN_REGISTRATION_GOT_PREDECESSOR)) {
+        registration->takes_over = false; /* G5 */
+    }
+    if (registration->is_withdrawn) { /* G4 */
+        return registration_enter(registration, TN_REGISTRATION_WAITING);
+    }
     switch (outcome) {
     case TN_REGISTRATION_GOT_OK:
         tn_assert(registration->state != TN_REGISTRATION_READING);
-        return registration->state == TN_REGISTRATION_WRITING
-                   ? registration_succeed(registration)
-                   : registration_enter(registration, TN_REGISTRATION_READING);
+        return has_written ? registration_succeed(registration)
+                           : registration_enter(registration, TN_REGISTRATION_READING);
     case TN_REGISTRATION_GOT_NO_LEASE:
         registration_note_loss(registration);
         return registration->state == TN_REGISTRATION_RENEWING
@@ -138,6 +197,7 @@ static enum tn__registration_step registration_in_check(struct tn__registration 
         return registration_enter(registration, TN_REGISTRATION_WRITING);
     case TN_REGISTRATION_GOT_MISSING:
     case TN_REGISTRATION_GOT_UNLEASED:
+    case TN_REGISTRATION_GOT_PREDECESSOR:
         registration_note_loss(registration);
         return registration_enter(registration, TN_REGISTRATION_WRITING);
     case TN_REGISTRATION_GOT_SUCCESSOR:
@@ -147,10 +207,21 @@ static enum tn__registration_step registration_in_check(struct tn__registration 
     case TN_REGISTRATION_GOT_CONFLICT: /* of a grant: that lease may be about to be revoked */
         return registration_retry(registration, now);
     default:
-        registration->health = outcome == TN_REGISTRATION_GOT_REFUSAL ? TN_REGISTRATION_IS_REFUSED
-                                                                      : TN_REGISTRATION_IS_UNSERVED;
-        return registration_retry(registration, now);
+        return registration_fail(registration, outcome, now);
     }
+}
+
+static enum tn__registration_step registration_in_withdrawal(struct tn__registration *registration,
+                                                             enum tn__registration_outcome outcome,
+                                                             tn_time now)
+{
+    if (outcome != TN_REGISTRATION_GOT_OK && outcome != TN_REGISTRATION_GOT_NO_LEASE) {
+        return registration_fail(registration, outcome, now);
+    }
+    if (registration->health != TN_REGISTRATION_IS_SUPERSEDED) {
+        registration->health = TN_REGISTRATION_IS_WELL;
+    }
+    return registration_enter(registration, TN_REGISTRATION_WAITING);
 }
 
 /* The revocation can't touch a successor's key. A key without a lease is no successor's, and would
@@ -159,10 +230,12 @@ static enum tn__registration_step registration_in_close(struct tn__registration 
                                                         enum tn__registration_outcome outcome)
 {
     if (outcome == TN_REGISTRATION_GOT_REFUSAL || outcome == TN_REGISTRATION_GOT_FAILURE ||
-        outcome == TN_REGISTRATION_GOT_CANCELLED) {
+        outcome == TN_REGISTRATION_GOT_DENIAL || outcome == TN_REGISTRATION_GOT_CANCELLED) {
         return registration_end(registration, TN_REGISTRATION_END_UNKNOWN);
     }
-    if (registration->state == TN_REGISTRATION_REVOKING) {
+    /* G4. Without ever having had the key, it may lack the right to read that. */
+    if (registration->state == TN_REGISTRATION_REVOKING && registration->has_had_key &&
+        !registration->is_withdrawn) {
         return registration_enter(registration, TN_REGISTRATION_LAST_READ);
     }
     return outcome == TN_REGISTRATION_GOT_UNLEASED
@@ -182,6 +255,8 @@ enum tn__registration_step tn__registration_report(struct tn__registration *regi
         return registration_in_start(registration, outcome, now);
     case TN_REGISTRATION_ABORTING:
         return registration_end(registration, TN_REGISTRATION_END_NOT_STARTED);
+    case TN_REGISTRATION_WITHDRAWING:
+        return registration_in_withdrawal(registration, outcome, now);
     case TN_REGISTRATION_REVOKING:
     case TN_REGISTRATION_LAST_READ:
     case TN_REGISTRATION_DELETING:

@@ -10,15 +10,22 @@
  *   the start    FIRST_GRANT -> FIRST_PUT -> WAITING, or ABORTING -> ENDED after a failed put
  *                or a cancelled grant
  *   a check      WAITING -> RENEWING [-> GRANTING] -> READING [-> WRITING] -> WAITING
+ *   a withdrawal WAITING -> WITHDRAWING -> WAITING
  *   the close    REVOKING -> LAST_READ [-> DELETING] -> ENDED
  *
  * A check begins each third of the TTL, and sooner after a failure or an update. Any failure ends
  * the check, and the next one finds out what has happened. So no outcome needs to be known.
  *
+ * A *withdrawn* registration has no key, until it is *offered* again. One that starts withdrawn
+ * makes no first put. Its first read takes that put's place in the order of instances: a key with
+ * another lease is then its *predecessor's*, and is overwritten.
+ *
  * inv.G1  After the start, each write has the condition of the revision just read, and that read
  *         has found no successor's key. So a late or repeated write does no harm.
  * inv.G2  A check that finds the key with this lease and the wanted value writes nothing.
  * inv.G3  After the start, only the close leads to ENDED.
+ * inv.G4  A withdrawn registration only revokes its own lease, also in its close.
+ * inv.G5  A registration that has had the key has no predecessor.
  *
  * tests/unit/client/protocol/registration_trials.txt has examples. */
 #ifndef TN_CLIENT_REGISTRATION_H
@@ -36,7 +43,8 @@ enum tn__registration_outcome {
     TN_REGISTRATION_GOT_OK,
     TN_REGISTRATION_GOT_NO_LEASE,  /* the store does not have the lease, and has done nothing */
     TN_REGISTRATION_GOT_CONFLICT,  /* the lease of a grant exists, or a condition does not hold */
-    TN_REGISTRATION_GOT_REFUSAL,   /* each member would refuse it: a missing right, a full store */
+    TN_REGISTRATION_GOT_REFUSAL,   /* each member would refuse it now, as a full store does */
+    TN_REGISTRATION_GOT_DENIAL,    /* likewise, for a missing right or for its size */
     TN_REGISTRATION_GOT_FAILURE,   /* no member has served it; it may be done, or may be done yet */
     TN_REGISTRATION_GOT_CANCELLED, /* a failure that the program has caused */
 
@@ -45,7 +53,8 @@ enum tn__registration_outcome {
     TN_REGISTRATION_GOT_OTHER_VALUE, /* this lease */
     TN_REGISTRATION_GOT_MISSING,
     TN_REGISTRATION_GOT_UNLEASED,
-    TN_REGISTRATION_GOT_SUCCESSOR,
+    TN_REGISTRATION_GOT_SUCCESSOR, /* these two: see tn__registration_find_other() */
+    TN_REGISTRATION_GOT_PREDECESSOR,
 };
 
 /* Each request but PUT may be sent to one endpoint after the other. */
@@ -69,6 +78,7 @@ enum tn__registration_state {
     TN_REGISTRATION_FIRST_PUT,
     TN_REGISTRATION_ABORTING,
     TN_REGISTRATION_WAITING,
+    TN_REGISTRATION_WITHDRAWING,
     TN_REGISTRATION_RENEWING,
     TN_REGISTRATION_GRANTING,
     TN_REGISTRATION_READING,
@@ -86,6 +96,7 @@ enum tn__registration_health {
     TN_REGISTRATION_IS_UNSERVED,
     TN_REGISTRATION_IS_REFUSED,
     TN_REGISTRATION_IS_SUPERSEDED,
+    TN_REGISTRATION_IS_DENIED, /* and it has never had the key */
 };
 
 struct tn__registration {
@@ -95,19 +106,34 @@ struct tn__registration {
     tn_time began_at; /* of the start or the last check: before its grant or renewal was sent */
     tn_time check_at;
     tn_time active_until; /* the key was seen with this lease, which lasts until then; else 0 */
+    bool is_withdrawn;
+    bool has_had_key;
+    bool takes_over;     /* no read has shown that it lacks a predecessor */
+    int64_t predecessor; /* the lease that its first read has found; 0: not known yet */
 };
 
 /* Begin the start. The TTL is rounded up. */
 enum tn__registration_step tn__registration_start(struct tn__registration *registration,
                                                   tn_time ttl_ns, tn_time now);
 
-/* Begin a check, after WAIT. */
+/* The same for a registration that starts withdrawn. */
+enum tn__registration_step tn__registration_start_withdrawn(struct tn__registration *registration,
+                                                            tn_time ttl_ns, tn_time now);
+
+/* Begin a check or a withdrawal, after WAIT. */
 enum tn__registration_step tn__registration_check(struct tn__registration *registration,
                                                   tn_time now);
 
 enum tn__registration_step tn__registration_report(struct tn__registration *registration,
                                                    enum tn__registration_outcome outcome,
                                                    tn_time now);
+
+/* The outcome of a read that has found the key with this other lease. */
+enum tn__registration_outcome tn__registration_find_other(struct tn__registration *registration,
+                                                          int64_t lease);
+
+/* Offer or withdraw it, after the start. A withdrawal ends a check after its present step. */
+void tn__registration_offer(struct tn__registration *registration, bool is_offered);
 
 /* The wanted value has changed. A check that runs goes on, and the next one follows at once. */
 void tn__registration_update(struct tn__registration *registration);

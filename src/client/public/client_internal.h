@@ -211,6 +211,13 @@ enum { TN_CLIENT_STRUCTS(TN_SIZE_ID) };
 /* tn__perform_update() only waits: its caller has set the value by tn_registration_update(). */
 tn__performer tn__perform_register, tn__perform_update, tn__perform_unregister;
 
+/* For `tenure register --check`: tn__perform_register(), but it may start withdrawn. That word, and
+ * being denied, are those of client/protocol/registration.h. A warning comes with the denial. */
+int tn__registration_open(struct tn__scope *scope, const struct tn_operation *operation,
+                          bool is_withdrawn, struct tn_registration **registration);
+void tn__registration_set_offered(struct tn_registration *registration, bool is_offered);
+bool tn__registration_is_denied(struct tn_registration *registration);
+
 /* The registration must have ended before its last drop, which waits for its thread. */
 struct tn_registration *tn__registration_retain(struct tn_registration *registration);
 void tn__registration_drop(struct tn_registration *registration);

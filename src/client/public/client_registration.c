@@ -56,6 +56,7 @@ struct tn_registration {
     /* The mutex of `all` guards the rest. */
     enum phase phase;
     bool is_replaced;
+    bool is_denied;  /* its health has been that */
     bool is_removed; /* ENDED: a member has confirmed the close */
     struct tn__registration decisions;
     json_t *put; /* the request with the wanted value; it is replaced, but never changed */
@@ -137,7 +138,7 @@ static enum tn__registration_outcome judge_pair(struct tn_registration *registra
     if (lease != registration->lease) {
         return pair == NULL ? TN_REGISTRATION_GOT_MISSING
                : lease == 0 ? TN_REGISTRATION_GOT_UNLEASED
-                            : TN_REGISTRATION_GOT_SUCCESSOR;
+                            : tn__registration_find_other(&registration->decisions, lease);
     }
     const char *wanted = tn__json_text(registration->put, "value", "");
     return strcmp(tn__json_text(pair, "value", ""), wanted) == 0 ? TN_REGISTRATION_GOT_SAME
@@ -164,7 +165,7 @@ static enum tn__registration_outcome judge_answer(struct tn_registration *regist
     }
 }
 
-static enum tn__registration_outcome judge_error(int error)
+static enum tn__registration_outcome judge_error(int error, const char *code)
 {
     switch (error) {
     case TN_ERROR_NOT_FOUND:
@@ -172,8 +173,11 @@ static enum tn__registration_outcome judge_error(int error)
     case TN_ERROR_CONFLICT:
         return TN_REGISTRATION_GOT_CONFLICT;
     case TN_ERROR_DENIED:
+        return strcmp(code, "forbidden") == 0 || strcmp(code, "unauthorized") == 0
+                   ? TN_REGISTRATION_GOT_DENIAL
+                   : TN_REGISTRATION_GOT_REFUSAL;
     case TN_ERROR_TOO_LARGE:
-        return TN_REGISTRATION_GOT_REFUSAL;
+        return TN_REGISTRATION_GOT_DENIAL;
     case TN_ERROR_CANCELLED:
         return TN_REGISTRATION_GOT_CANCELLED;
     default:
@@ -196,13 +200,11 @@ static int send_request(struct tn_client *client, struct tn__call_request reques
         json_decref(request.body);
         return tn__why_shortage(why, ENOMEM);
     }
-    tn__caller_set_wakes(&channel->caller, limits.scope != NULL ? limits.scope->cancel : -1, -1);
+    tn__caller_set_wakes(&channel->caller, limits.scope->cancel, -1);
     channel->caller.timeout = tn__smaller(client->options.timeout, limits.round_ns);
     int error = tn__channel_request(channel, request, limits.timeout_ns, answer, why);
     channel->caller.timeout = client->options.timeout;
-    if (limits.scope != NULL) {
-        memcpy(limits.scope->code, channel->code, sizeof(channel->code));
-    }
+    memcpy(limits.scope->code, channel->code, sizeof(channel->code));
     tn__channel_return(channel);
     return error;
 }
@@ -213,13 +215,15 @@ static enum tn__registration_step make_step(struct tn_registration *registration
 {
     char why[sizeof(registration->why)];
     json_t *answer = NULL;
+    struct tn__scope own = {.cancel = -1};
+    limits.scope = limits.scope != NULL ? limits.scope : &own;
     const struct tn__call_request request = make_request(registration, step);
     pthread_mutex_unlock(&registration->all->mutex);
     int error = send_request(registration->client, request, limits, &answer,
                              tn__why_begin(why, sizeof(why)));
     pthread_mutex_lock(&registration->all->mutex);
-    registration->outcome =
-        error == TN_OK ? judge_answer(registration, step, answer) : judge_error(error);
+    registration->outcome = error == TN_OK ? judge_answer(registration, step, answer)
+                                           : judge_error(error, limits.scope->code);
     json_decref(answer);
     if (error != TN_OK && registration->decisions.state != TN_REGISTRATION_ABORTING) {
         registration->error = error;
@@ -246,11 +250,14 @@ static void warn_of_health(struct tn_registration *registration)
         [TN_REGISTRATION_IS_REFUSED] = "is refused, and keeps trying: ",
         [TN_REGISTRATION_IS_SUPERSEDED] =
             "was taken over by another instance, and writes nothing while that one has the key",
+        [TN_REGISTRATION_IS_DENIED] = "is refused: ",
     };
     const struct tn__client_options *options = &registration->client->options;
     const struct tn__caller caller = {.on_warning = options->on_warning, .data = options->data};
     enum tn__registration_health health = registration->decisions.health;
-    bool has_cause = health == TN_REGISTRATION_IS_UNSERVED || health == TN_REGISTRATION_IS_REFUSED;
+    bool has_cause = health == TN_REGISTRATION_IS_UNSERVED ||
+                     health == TN_REGISTRATION_IS_REFUSED || health == TN_REGISTRATION_IS_DENIED;
+    registration->is_denied |= health == TN_REGISTRATION_IS_DENIED;
     pthread_mutex_unlock(&registration->all->mutex);
     tn__caller_warn(&caller, "the registration of \"%.300s\" %s%s", registration->key,
                     texts[health], has_cause ? registration->why : "");
@@ -308,7 +315,8 @@ static void check_in_turn(struct tn_registration *registration)
     uint64_t number = ++registration->checks_count;
     bool is_written = check(registration);
     all->checks_count--;
-    if (is_written) { /* three checks in a TTL, and one in reserve */
+    if (is_written && !registration->decisions.is_withdrawn) {
+        /* Three checks in a TTL, and one in reserve. */
         const struct tn__registration *decisions = &registration->decisions;
         uint64_t needed =
             (tn__clock_now() - decisions->began_at) * 4 * SHARES_IN_SLOT / decisions->ttl_ns;
@@ -483,13 +491,15 @@ static int prepare(struct tn_registration *registration, const struct tn_operati
 }
 
 static int start(struct tn_registration *registration, struct tn__scope *scope, tn_time ttl_ns,
-                 tn_time timeout_ns)
+                 tn_time timeout_ns, bool is_withdrawn)
 {
     struct tn__registration *decisions = &registration->decisions;
     tn_time end =
         tn__client_deadline(timeout_ns != 0 ? timeout_ns : scope->client->options.timeout);
     pthread_mutex_lock(&registration->all->mutex);
-    enum tn__registration_step step = tn__registration_start(decisions, ttl_ns, tn__clock_now());
+    enum tn__registration_step step =
+        is_withdrawn ? tn__registration_start_withdrawn(decisions, ttl_ns, tn__clock_now())
+                     : tn__registration_start(decisions, ttl_ns, tn__clock_now());
     while (step != TN_REGISTRATION_DO_WAIT && step != TN_REGISTRATION_END_NOT_STARTED) {
         bool is_one_round = timeout_ns == 0 && tn__clock_now() < end;
         const struct limits limits = {is_one_round ? 0 : tn__client_time_left(end), TN_TIME_NEVER,
@@ -518,8 +528,8 @@ static int start(struct tn_registration *registration, struct tn__scope *scope, 
     return error;
 }
 
-int tn__perform_register(struct tn__scope *scope, const struct tn_operation *operation,
-                         struct tn_result *result)
+int tn__registration_open(struct tn__scope *scope, const struct tn_operation *operation,
+                          bool is_withdrawn, struct tn_registration **registration)
 {
     if (tn__key_bytes(operation->key, operation->key_bytes) == 0) {
         return tn__why_fail(scope->why, TN_ERROR_INVALID, "the key is empty or NULL");
@@ -543,13 +553,20 @@ int tn__perform_register(struct tn__scope *scope, const struct tn_operation *ope
     made->all = &made->client->registrations;
     atomic_init(&made->references, 1);
     error = prepare(made, operation, scope->why);
-    error = error == TN_OK ? start(made, scope, ttl_ns, operation->timeout_ns) : error;
+    error =
+        error == TN_OK ? start(made, scope, ttl_ns, operation->timeout_ns, is_withdrawn) : error;
     if (error != TN_OK) {
         tn__registration_drop(made);
         return error;
     }
-    result->registration = made;
+    *registration = made;
     return TN_OK;
+}
+
+int tn__perform_register(struct tn__scope *scope, const struct tn_operation *operation,
+                         struct tn_result *result)
+{
+    return tn__registration_open(scope, operation, false, &result->registration);
 }
 
 int tn_client_register(struct tn_client *client, const char *key, const void *value,
@@ -566,10 +583,8 @@ int tn_client_register(struct tn_client *client, const char *key, const void *va
                                            .value = value,
                                            .value_bytes = value_bytes,
                                            .options = options};
-    struct tn_result result = {0};
-    int error = tn__perform_register(&scope, &operation, &result);
-    *registration = result.registration;
-    return error;
+    *registration = NULL;
+    return tn__registration_open(&scope, &operation, false, registration);
 }
 
 /* ---- The other calls ------------------------------------------------------------------------- */
@@ -649,6 +664,22 @@ int tn__perform_update(struct tn__scope *scope, const struct tn_operation *opera
                      "the new value of \"%.300s\" may not be written yet. The registration "
                      "keeps it, and writes it when it can",
                      registration->key);
+}
+
+void tn__registration_set_offered(struct tn_registration *registration, bool is_offered)
+{
+    pthread_mutex_lock(&registration->all->mutex);
+    tn__registration_offer(&registration->decisions, is_offered);
+    wake(registration);
+    pthread_mutex_unlock(&registration->all->mutex);
+}
+
+bool tn__registration_is_denied(struct tn_registration *registration)
+{
+    pthread_mutex_lock(&registration->all->mutex);
+    bool is_denied = registration->is_denied;
+    pthread_mutex_unlock(&registration->all->mutex);
+    return is_denied;
 }
 
 bool tn_registration_active(struct tn_registration *registration)

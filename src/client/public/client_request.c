@@ -158,6 +158,16 @@ static void explain_denial(struct tn__caller *caller, tn_time end, struct outcom
     caller->timeout = timeout;
 }
 
+static bool has_only_witnesses(const struct tn__caller *caller)
+{
+    bool has = true;
+    for (uint32_t i = 0; i < caller->nodes_count; i++) {
+        has = has && caller->nodes[i].is_witness;
+    }
+    return has;
+}
+
+/* Witnesses end a limited wait in the second round, in which a name has had another address. */
 static void repeat_rounds(struct tn__channel *channel, struct tn__call_request *request,
                           tn_time timeout_ns, struct outcome *outcome)
 {
@@ -166,6 +176,7 @@ static void repeat_rounds(struct tn__channel *channel, struct tn__call_request *
     tn_time end = tn__client_deadline(timeout_ns != 0 ? timeout_ns : caller->timeout);
     end = request->call_end != 0 ? tn__smaller(end, request->call_end) : end;
     request->call_end = end;
+    uint32_t witness_rounds = 0;
     for (tn_time pause = PAUSE_NS_MIN;; pause = tn__smaller(2 * pause, PAUSE_NS_MAX)) {
         request->end = tn__smaller(end, tn__clock_now() + caller->timeout);
         send_logged_in(caller, request, outcome);
@@ -179,6 +190,11 @@ static void repeat_rounds(struct tn__channel *channel, struct tn__call_request *
         }
         /* A write with almost no time would end with an unknown outcome. */
         tn_time next = tn__clock_now() + pause;
+        witness_rounds = has_only_witnesses(caller) ? witness_rounds + 1 : 0;
+        if (witness_rounds == 2 && end != TN_TIME_NEVER) {
+            tn__visible_copy(channel->code, sizeof(channel->code), "witness");
+            return;
+        }
         bool ends_now = timeout_ns == 0 || outcome->is_final;
         bool is_last = ends_now || next + PAUSE_NS_MIN > end;
         if (!tn__caller_pause(caller, ends_now ? 0 : is_last ? end : next)) {
@@ -190,7 +206,7 @@ static void repeat_rounds(struct tn__channel *channel, struct tn__call_request *
         if (is_last) {
             return;
         }
-        if (strcmp(warned, outcome->text) != 0) {
+        if (witness_rounds != 1 && strcmp(warned, outcome->text) != 0) {
             memcpy(warned, outcome->text, sizeof(warned));
             tn__caller_warn(caller, "%s; trying again", warned);
         }

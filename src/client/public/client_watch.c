@@ -279,8 +279,10 @@ static int read_item(struct tn_watch *watch, struct tn__why why)
         return tn__why_shortage(why, ENOMEM);
     }
     bool is_deleted = strcmp(tn__json_text(item, "type", ""), "DELETE") == 0;
+    bool more = changed != NULL ? tn__key_watch_has_more(batch->items, batch->read_count)
+                                : batch->kind != TN_WATCH_LIST_END;
     watch->event =
-        (struct tn_watch_event){is_deleted ? TN_WATCH_DELETE : batch->kind, *watch->pair};
+        (struct tn_watch_event){is_deleted ? TN_WATCH_DELETE : batch->kind, *watch->pair, more};
     if (item == NULL) {
         watch->event.pair.revision = batch->revision;
     }

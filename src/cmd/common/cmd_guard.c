@@ -38,16 +38,14 @@ const char *tn__guard_obstacle(void)
     return prctl(PR_SET_CHILD_SUBREAPER, 1) != 0 ? TN_GUARD_NO_SUBREAPER : NULL;
 }
 
-bool tn__guard_open(struct tn__guard *guard, char *const *argv, bool shares_group,
-                    const struct tn__guard_release *release)
+static bool fork_guardian(struct tn__guard *guard, char *const *argv,
+                          const struct tn__guard_release *release)
 {
     tn_assert(argv == NULL || argv[0] != NULL);
     int orders[2];
     int reports[2];
     sigset_t all;
     sigset_t kept;
-    memset(guard, 0, sizeof(*guard));
-    guard->shares_group = shares_group;
     if (pipe2(orders, O_CLOEXEC | O_NONBLOCK) != 0) {
         return false;
     }
@@ -63,7 +61,7 @@ bool tn__guard_open(struct tn__guard *guard, char *const *argv, bool shares_grou
     if (guard->pid == 0) {
         close(orders[1]);
         close(reports[0]);
-        tn__guard_process(orders[0], reports[1], argv, &kept, shares_group, release);
+        tn__guard_process(orders[0], reports[1], argv, &kept, guard, release);
     }
     int reason = errno;
     sigprocmask(SIG_SETMASK, &kept, NULL);
@@ -77,6 +75,19 @@ bool tn__guard_open(struct tn__guard *guard, char *const *argv, bool shares_grou
         return false;
     }
     return true;
+}
+
+bool tn__guard_open(struct tn__guard *guard, char *const *argv, bool shares_group,
+                    const struct tn__guard_release *release)
+{
+    *guard = (struct tn__guard){.shares_group = shares_group};
+    return fork_guardian(guard, argv, release);
+}
+
+bool tn__guard_open_service(struct tn__guard *guard, char *const *argv, bool shares_group)
+{
+    *guard = (struct tn__guard){.shares_group = shares_group, .is_service = true};
+    return fork_guardian(guard, argv, NULL);
 }
 
 static bool give(const struct tn__guard *guard, const struct tn__guard_order *order)
@@ -94,6 +105,12 @@ bool tn__guard_start(struct tn__guard *guard, const struct tn__guard_lease *leas
                                     .lease = *lease,
                                     .options = guard->options};
     return give(guard, &order);
+}
+
+bool tn__guard_start_service(struct tn__guard *guard, tn_time stop_ns)
+{
+    const struct tn__guard_lease none = {0};
+    return tn__guard_start(guard, &none, TN_TIME_NEVER - stop_ns, TN_TIME_NEVER);
 }
 
 bool tn__guard_extend(struct tn__guard *guard, tn_time term_at, tn_time kill_at)

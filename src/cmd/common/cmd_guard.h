@@ -33,6 +33,10 @@
  *      release. It does so only if the kernel reports that it has no child, so that no descendant
  *      is left and no signal is due. It closes its standard streams first, as their readers wait.
  *
+ * `tenure register` has a guardian, too. Its command is a *service*, which holds no lock. Therefore
+ *   G8 each signal for a service goes only to the command, the guardian ends with it, and what it
+ *      has left behind goes on.
+ *
  * Completeness: the guardian is a child subreaper, so every descendant whose parent has died
  * becomes its child, processes that left the group included. It kills its children until a search
  * of /proc finds none. Identity: the command stays unreaped until everything else is gone, so its
@@ -73,6 +77,7 @@ struct tn__guard {
     int orders;        /* written by the tool */
     int reports;       /* read by the tool */
     bool shares_group; /* G6 */
+    bool is_service;   /* G8 */
 };
 
 /* What the command finds in its environment, as TENURE_LOCK_TOKEN, _LEASE, _KEY, _ENDPOINT and
@@ -127,6 +132,12 @@ const char *tn__guard_obstacle(void);
  * False: errno says why. */
 bool tn__guard_open(struct tn__guard *guard, char *const *argv, bool shares_group,
                     const struct tn__guard_release *release);
+
+/* The same for a service. This needs neither /proc nor a subreaper. */
+bool tn__guard_open_service(struct tn__guard *guard, char *const *argv, bool shares_group);
+
+/* Start a service. After the SIGTERM of G2, it has `stop_ns` until SIGKILL. */
+bool tn__guard_start_service(struct tn__guard *guard, tn_time stop_ns);
 
 /* Start the command, under these times. */
 bool tn__guard_start(struct tn__guard *guard, const struct tn__guard_lease *lease, tn_time term_at,

@@ -1,6 +1,5 @@
 /* The process group of the command that `tenure lock` (the tool) runs while it holds a lock. The
- * command has its own group, or shares the tool's (cmd_guard.h). `tenure register` runs its command
- * in the same way, but is itself in the place of the guardian. */
+ * command has its own group, or shares the tool's (cmd_guard.h). */
 #ifndef TN_CMD_CMD_GUARD_GROUP_H
 #define TN_CMD_CMD_GUARD_GROUP_H
 

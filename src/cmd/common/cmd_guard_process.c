@@ -1,4 +1,4 @@
-/* The guardian's own side: the rules G1 to G7 of cmd_guard.h, as one poll loop.
+/* The guardian's own side: the rules G1 to G8 of cmd_guard.h, as one poll loop.
  *
  *   IDLE --start--> RUNNING -----the command ends----> LINGERING
  *                      | the lock ends                     | the lock ends, or linger_until
@@ -61,6 +61,7 @@ struct guardian {
     char *const *argv;
     const sigset_t *mask;
     bool shares_group; /* G6 */
+    bool is_service;   /* G8 */
     pid_t tool_group;
     pid_t command;
     tn_time term_at;
@@ -130,7 +131,11 @@ static struct tn__guard_group group_of(const struct guardian *guardian)
 static void signal_group(const struct guardian *guardian, int number)
 {
     const struct tn__guard_group group = group_of(guardian);
-    tn__guard_group_signal(&group, number);
+    if (guardian->is_service) {
+        kill(guardian->command, number);
+    } else {
+        tn__guard_group_signal(&group, number);
+    }
 }
 
 /* G5, G6: the command has inherited the tool's group, so the guardian leaves it now. In a new
@@ -152,7 +157,9 @@ static _Noreturn void become_command(const struct guardian *guardian,
     if (getppid() != parent) {
         _exit(TN_CMD_NOT_EXECUTABLE);
     }
-    set_variables(lease);
+    if (!guardian->is_service) {
+        set_variables(lease);
+    }
     signal(SIGCHLD, SIG_DFL);
     sigprocmask(SIG_SETMASK, guardian->mask, NULL);
     tn__guard_execute(guardian->argv);
@@ -406,7 +413,14 @@ static void act(struct guardian *guardian)
 {
     bool has_ended = look_at_children(guardian);
     enum search others = FOUND_RUNNING;
-    if (guardian->state == KILLING) {
+    if (guardian->is_service && has_ended) {
+        waitpid(guardian->command, NULL, 0);
+        guardian->state = DONE;
+        return;
+    }
+    if (guardian->is_service && guardian->state == KILLING) {
+        signal_group(guardian, SIGKILL);
+    } else if (guardian->state == KILLING) {
         signal_group(guardian, SIGKILL);
         others = children(guardian->command, SIGKILL,
                           guardian->leftovers.count > 0 ? &guardian->leftovers : NULL);
@@ -523,13 +537,16 @@ static void release_after_tool(const struct guardian *guardian,
 }
 
 _Noreturn void tn__guard_process(int orders, int reports, char *const *argv, const sigset_t *mask,
-                                 bool shares_group, const struct tn__guard_release *release)
+                                 const struct tn__guard *opened,
+                                 const struct tn__guard_release *release)
 {
+    bool shares_group = opened->shares_group;
     struct guardian guardian = {.orders = orders,
                                 .reports = reports,
                                 .argv = copy_words(argv),
                                 .mask = mask,
                                 .shares_group = shares_group,
+                                .is_service = opened->is_service,
                                 .tool_group = getpgrp(),
                                 .term_at = TN_TIME_NEVER,
                                 .kill_at = TN_TIME_NEVER};
@@ -540,7 +557,7 @@ _Noreturn void tn__guard_process(int orders, int reports, char *const *argv, con
         setpgid(0, 0);
     }
     /* An old gVisor allows this only to process 1, which the tool may be. */
-    bool misses_orphans = prctl(PR_SET_CHILD_SUBREAPER, 1) != 0 && argv != NULL;
+    bool misses_orphans = prctl(PR_SET_CHILD_SUBREAPER, 1) != 0 && argv != NULL && !opened->is_service;
     reset_signals();
     if (guardian.argv == NULL || misses_orphans) {
         fprintf(stderr, "%stenure: the command cannot be guarded: %s\n",

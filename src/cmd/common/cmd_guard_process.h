@@ -31,7 +31,8 @@ struct tn__guard_order {
 /* Run as the guardian until nothing is left to guard; does not return. `mask` is what the command
  * gets. */
 _Noreturn void tn__guard_process(int orders, int reports, char *const *argv, const sigset_t *mask,
-                                 bool shares_group, const struct tn__guard_release *release);
+                                 const struct tn__guard *opened,
+                                 const struct tn__guard_release *release);
 
 /* SIGKILL to each child of this process but `except`, reaping those that have ended. True if there
  * was any: its own children have become this process's then, so search again. Reads /proc. */

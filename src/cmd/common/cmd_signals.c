@@ -20,9 +20,11 @@ static volatile sig_atomic_t leads_session;
 static int ends[2] = {-1, -1};
 static const struct tn__guard *volatile forward_to;
 static struct tn_client *volatile to_cancel;
+static volatile sig_atomic_t defers_end;
+static volatile sig_atomic_t deferred; /* the last such signal */
+static volatile sig_atomic_t owed;     /* the last one that has not reached the command */
 
 static sigset_t before_hold;
-static sigset_t deferred;
 
 /* With SIGPIPE handled, a write to a closed pipe fails instead of ending a program that holds a
  * lock. SIGTSTP is added when a command runs: until then Ctrl-Z stops this program as any other. */
@@ -83,7 +85,11 @@ static void suspend(void)
 
 static void forward(int number, const siginfo_t *info)
 {
-    if (!forward_to->shares_group || !is_from_terminal(number, info)) {
+    bool has_arrived = forward_to->shares_group && is_from_terminal(number, info);
+    if (defers_end && (number == SIGINT || number == SIGTERM)) {
+        deferred = number;
+        owed = has_arrived ? owed : number;
+    } else if (!has_arrived) {
         tn__guard_signal(forward_to, number);
     }
     if (asks_to_end(number)) {
@@ -179,37 +185,21 @@ void tn__signals_cancel(struct tn_client *client)
     }
 }
 
-void tn__signals_defer(void)
+void tn__signals_defer(bool defers)
 {
-    sigemptyset(&deferred);
-    sigaddset(&deferred, SIGCHLD);
-    for (size_t i = 0; i < sizeof(handled) / sizeof(handled[0]); i++) {
-        struct sigaction action;
-        if (sigaction(handled[i], NULL, &action) == 0 && action.sa_handler != SIG_IGN) {
-            sigaddset(&deferred, handled[i]);
-        }
+    defers_end = defers;
+    if (!defers && owed != 0 && state == FORWARD) {
+        tn__guard_signal(forward_to, owed);
     }
-    sigprocmask(SIG_BLOCK, &deferred, &before_hold);
-    to_cancel = NULL;
+    owed = 0;
 }
 
-int tn__signals_wait(bool *from_terminal)
+bool tn__signals_has_deferred(void)
 {
-    siginfo_t info;
-    while (sigwaitinfo(&deferred, &info) < 0) {
-        tn_assert(errno == EINTR);
+    char bytes[64];
+    while (read(ends[0], bytes, sizeof(bytes)) > 0) {
     }
-    *from_terminal = is_from_terminal(info.si_signo, &info);
-    if (info.si_signo == SIGINT && *from_terminal) {
-        has_ctrl_c = 1;
-    }
-    return info.si_signo;
-}
-
-void tn__signals_resume(void)
-{
-    state = EXIT;
-    sigprocmask(SIG_SETMASK, &before_hold, NULL);
+    return deferred != 0;
 }
 
 void tn__signals_repeat_ctrl_c(int status)

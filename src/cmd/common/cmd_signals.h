@@ -8,9 +8,6 @@
  *
  *   open() -> EXIT -- note() --> NOTE -- hold(), go_on(guard) --> FORWARD -- note() --> NOTE
  *
- * A program that is itself its command's parent has no FORWARD. It goes from NOTE to defer(), and
- * takes the signals by wait() in its own loop.
- *
  * A handler is needed even for the default action, because the kernel drops signals that the first
  * process of a container has no handler for.
  *
@@ -45,18 +42,15 @@ void tn__signals_hold(void);
 void tn__signals_go_on(const struct tn__guard *guard);
 
 /* In NOTE: let a signal that asks the program to end, or has done so, cancel the client's calls.
- * The client must live until tn__signals_defer(). */
+ * The client must live until this is called with NULL. */
 void tn__signals_cancel(struct tn_client *client);
 
-/* Block the handled signals and SIGCHLD, for tn__signals_wait(). */
-void tn__signals_defer(void);
+/* While this is on, FORWARD only notes SIGINT and SIGTERM. Turning it off passes them on. */
+void tn__signals_defer(bool defers);
 
-/* Wait for a deferred signal, and return its number. `*from_terminal`: the terminal has sent it to
- * this program's whole process group. */
-int tn__signals_wait(bool *from_terminal);
-
-/* End the deferral, and go to EXIT. A child of fork() may call this, too. */
-void tn__signals_resume(void);
+/* Has one of these two signals come since tn__signals_defer() was turned on? The descriptor of
+ * tn__signals_note() is emptied, so that the program can wait on after another signal. */
+bool tn__signals_has_deferred(void);
 
 /* End the program by the signal's default action, so that a shell sees what ended it. */
 _Noreturn void tn__signals_end_by(int number);

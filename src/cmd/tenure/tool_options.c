@@ -355,8 +355,9 @@ static const struct tn__flags_command command_table[] = {
          .arguments_max = 2,
          .rest = true,
          .epilogue =
-             "The command starts when the key is written. No later fault ends it, and a lost\n"
-             "key is written again. SIGTERM and SIGINT remove the key, and are then passed on.\n"
+             "The command starts when the key is written, or with --check before that. No later\n"
+             "fault ends it, and a lost key is written again. SIGTERM and SIGINT remove the key,\n"
+             "and are then passed on.\n"
              "Status: that of the command, or 128 + the number of the signal that ended it.\n"
              "1 failed, 2 wrong usage, 124 time limit passed, 126 the command cannot be run,\n"
              "127 there is no such command.\n"},
@@ -571,6 +572,10 @@ static const struct tn__flag option_table[] = {
     TN_FLAG(DURATION, "ttl", "after a crash, the key ends this long after its\nlast renewal",
             .fallback = "10s", .least = TN_SECOND, .most = 86400 * TN_SECOND,
             .commands = ON(TN_TOOL_REGISTER)),
+    TN_FLAG(TEXT, "check",
+            "a shell command. The key is written after its first\nsuccess, and removed after two "
+            "failures in a row",
+            .argument = "COMMAND", .has_no_variable = true, .commands = ON(TN_TOOL_REGISTER)),
     TN_FLAG(SWITCH, "durable",
             "the lock is in the key-value store, so that it\noutlives a restart of all members. "
             "etcdctl lock uses\nthe same locks",

@@ -2,13 +2,14 @@
 """The programs of docs/guides/coordination.md run as printed, at three members with mTLS.
 
 `--registry` runs 50 services from that guide instead, while each member is killed, frozen and
-stopped in turn.
+stopped in turn. Then the followers get 10,000 transactions, while members are killed.
 """
 # needs: tenure_client_shared program_tenured program_tenure
 # packages: jq
 # build: plain
 # timeout: 600
 import concurrent.futures
+import json
 import os
 import pathlib
 import re
@@ -25,6 +26,7 @@ import cluster  # noqa: E402
 import tap  # noqa: E402
 from cluster import BUILD, PATIENCE, SOURCE, TENURE, wait_for  # noqa: E402
 from pages import Page, replaced  # noqa: E402
+from python_uses import tenure  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="coordination-"))
 PATH = "docs/guides/coordination.md"
@@ -34,6 +36,7 @@ LEADER = Page(f"{PATH}#find-the-leader")
 WRITE = Page(f"{PATH}#write-under-a-lock")
 LANGUAGES = ("python", "c", "shell")
 SERVICES = 50
+TRANSACTIONS = 10000
 KEY = SCRATCH / "cluster.key"
 MEMBERS = cluster.Cluster(3, lease="4s", scratch=SCRATCH,
                           flags=["--derived-tls", "require", "--cluster-key-file", KEY])
@@ -98,19 +101,21 @@ class Program:
         self.process.communicate(text.encode(), PATIENCE)
         return self.process.returncode
 
-    def settings(self):
-        """The copy that the lines of a follower describe. None: it is not complete."""
-        copy, is_complete = {}, False
-        for line in repr(self).splitlines():
-            if line == "discard all settings":
-                copy, is_complete = {}, False
+    def states(self):
+        """Each complete copy that the whole lines of a follower describe."""
+        states, copy = [], {}
+        for line in repr(self).split("\n")[:-1]:
+            if line.startswith("{"):
+                states.append(json.loads(line))
+            elif line == "discard all settings":
+                copy = {}
             elif line == "the settings are complete":
-                is_complete = True
+                states.append(dict(copy))
             elif found := re.fullmatch(r"set (\S+) to (.*)", line):
                 copy[found[1]] = found[2]
             elif line.startswith("unset "):
                 del copy[line.removeprefix("unset ")]
-        return copy if is_complete else None
+        return states
 
 
 programs = []
@@ -123,12 +128,18 @@ def register(commands, language, name, address):
     return Program(["sh", "-c", f"exec {script}"])
 
 
+def app_client():
+    return tenure.Client(",".join(URLS), ca=SCRATCH / AS_APP["TENURE_CA"],
+                         certificate=SCRATCH / AS_APP["TENURE_CERT"],
+                         key=SCRATCH / AS_APP["TENURE_KEY"])
+
+
 def registry():
     return dict(line.split("\t") for line in must("get", "--prefix", "/app/services/").splitlines())
 
 
 def have_settings(followers, expected):
-    return wait_for(lambda: all(one.settings() == expected for one in followers))
+    return wait_for(lambda: all(one.states()[-1:] == [expected] for one in followers))
 
 
 # ---- The four jobs
@@ -156,6 +167,10 @@ def check_register():
         yield f"{language}_leaves_at_sigterm", (
             program.finish() == (128 + signal.SIGTERM if language == "shell" else 0) and
             f"/app/services/{language}-stopped" not in registry())
+    (SCRATCH / "web-1.maintenance").touch()
+    yield "a_flag_file_takes_an_instance_out", wait_for(lambda: not registry())
+    (SCRATCH / "web-1.maintenance").unlink()
+    yield "and_brings_it_back", wait_for(lambda: registry() == stays)
     must("del", "/app/services/web-1")
     yield "crashed_services_expire_and_a_deleted_one_returns", wait_for(lambda: registry() == stays)
 
@@ -164,14 +179,15 @@ def check_follow():
     commands = commands_of(FOLLOW, "tenure watch")
     must(*FOLLOW.inline("tenure put /app/config/mode fast").split()[1:])
     followers = [Program(commands[language]) for language in LANGUAGES]
-    yield "a_follower_begins_as_printed", wait_for(
-        lambda: all(repr(one) == FOLLOW.outputs[0] for one in followers))
-    must("put", "/app/config/motto", "two  w\\nords\n")
-    must("del", "/app/config/mode")
-    line_break = FOLLOW.inline("<U+000A>")
-    yield "it_follows_the_changes", (
-        have_settings(followers[:2], {"/app/config/motto": r"two  w\nords"}) and
-        have_settings(followers[2:], {"/app/config/motto": rf"two  w\nords{line_break}"}))
+    first = {"/app/config/mode": "fast"}
+    yield "a_follower_begins_as_printed", (have_settings(followers, first) and
+                                           repr(followers[2]) == FOLLOW.outputs[0])
+    second = {"/app/config/motto": r"two  w\nords", "/app/config/empty": ""}
+    with app_client() as client:
+        client.write([*(tenure.Put(*pair) for pair in second.items()), tenure.Delete(*first)])
+    yield "it_follows_whole_transactions", (
+        have_settings(followers, second) and
+        all(one.states() == [first, second] for one in followers))
 
 
 def check_leader():
@@ -269,21 +285,41 @@ def check_registry():
                                     cluster.last_object(must("members", "--json"))["members"]))
         suite.check(f"the_registry_is_right_after_{fault.name}_of_member_{index + 1}",
                     was_right and is_right(), [*followers, *services.values()])
-    removals = [repr(one).count("unset ") for one in followers]
+    removals = [sum(len(before.keys() - after.keys()) for before, after in zip(states, states[1:]))
+                for states in map(Program.states, followers)]
     suite.check("only_crashed_services_were_removed", max(removals) <= 9, removals)
+
+
+def check_halves():
+    followers = [Program(command) for command in commands_of(FOLLOW, "tenure watch").values()]
+    assert have_settings(followers, {}), followers
+    with app_client() as client:
+        for number in range(1, TRANSACTIONS + 1):
+            if number % (TRANSACTIONS // 6) == 0:
+                MEMBERS.members[number % 3].kill()
+                MEMBERS.members[number % 3].wait()
+                MEMBERS.start(number % 3)
+            last = dict.fromkeys(("/app/config/host", "/app/config/password"), str(number))
+            client.write([tenure.Put(*pair) for pair in last.items()], timeout=PATIENCE)
+    suite.check("the_followers_get_the_last_transaction", have_settings(followers, last))
+    halves = [state for one in followers for state in one.states()[1:]
+              if len(state) != 2 or len(set(state.values())) != 1]
+    suite.check("none_has_had_half_of_one", not halves, halves[:5])
 
 
 def main():
     KEY.touch(0o600)
     KEY.write_text(secrets.token_hex(32))
-    (SCRATCH / "run-server").write_text("#!/bin/sh\nexec sleep 600\n")
-    (SCRATCH / "run-server").chmod(0o755)
+    for name, line in ("run-server", "exec sleep 600"), ("curl", "true"):  # no server has that URL
+        (SCRATCH / name).write_text(f"#!/bin/sh\n{line}\n")
+        (SCRATCH / name).chmod(0o755)
     MEMBERS.start_all()
     await_members()
     assert wait_for(lambda: tool("cert", "--list")[0] == 0)
     must(*Page(PATH).inline("tenure cert app --write /app/ --write /locks/app/").split()[1:])
     try:
-        check_registry() if sys.argv[1:] == ["--registry"] else check_jobs()
+        for check in (check_registry, check_halves) if "--registry" in sys.argv else (check_jobs,):
+            check()
     finally:
         for program in programs:
             program.send(signal.SIGKILL)

@@ -141,8 +141,7 @@ def try_commands(title, rows, is_served):
         if "{held}" in row:
             command = row.format(held=cluster.acquire(three.endpoint(A), "held")["holding"])
         alone = tool(command, three.endpoint(WITNESS))
-        refused = 124 if row.startswith("register") else 1  # it keeps trying, as the C client does
-        if (alone[0], REFUSAL in alone[2]) != ((0, False) if is_served else (refused, True)):
+        if (alone[0], REFUSAL in alone[2]) != ((0, False) if is_served else (1, True)):
             alone_faults.append(f"{command}: {alone}")
         first = tool(command, three.endpoints)
         if pattern is SAME:
@@ -278,6 +277,11 @@ def the_python_client_passes_over_it():
     seen = [outcome(three.endpoint(WITNESS), kind, cluster.PATIENCE) for kind in kinds]
     suite.check("python_at_the_witness_does_not_wait",
                 seen == ["witness"] * 3 and cluster.now() - began < cluster.PATIENCE, seen)
+    try:
+        seen = tenure.Client(three.endpoint(WITNESS)).get("python", timeout=cluster.PATIENCE)
+    except tenure.Error as error:
+        seen = error.code
+    suite.check("nor_does_its_read", seen == "witness", seen)
     seen = [outcome(three.endpoints, kind, cluster.PATIENCE) for kind in kinds]
     suite.check("python_with_the_witness_first", seen == ["locked"] * 3, seen)
     seen = outcome(f"127.0.0.1:{SECURE},{three.endpoint(WITNESS)}", "lock", 0)  # not open yet

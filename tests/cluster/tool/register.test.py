@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""tenure register: the order of the key, the command and the signals, and the statuses."""
+"""tenure register: the order of the key, the command and the signals, the check, the statuses."""
+import json
 import os
 import pathlib
 import pty
@@ -26,6 +27,14 @@ os.write(1, b"%d\\n" % os.getpid())
 sys.stdin.read()
 sys.exit(7)
 """
+# Its status is 0 if its worker has had no signal.
+MASTER = """
+import os, signal, subprocess, sys
+worker = subprocess.Popen(["cat"])
+signal.signal(signal.SIGHUP, lambda number, _: os.write(1, b"%d\\n" % number))
+os.write(1, b"%d\\n" % os.getpid())
+sys.exit(worker.wait() != 0)
+"""
 suite = tap.Suite()
 
 
@@ -39,15 +48,21 @@ def value(key):
     return out if status == 0 else None
 
 
+def script(name, text):
+    (SCRATCH / name).write_bytes(text.encode())
+    (SCRATCH / name).chmod(0o755)
+    return SCRATCH / name
+
+
 def default_signals():
     for number in signal.SIGINT, signal.SIGQUIT, signal.SIGHUP:
         signal.signal(number, signal.SIG_DFL)
 
 
 class Service:
-    def __init__(self, key, *flags, command=(sys.executable, "-c", SERVER)):
+    def __init__(self, key, *flags, command=(sys.executable, "-c", SERVER), text="up"):
         self.process = subprocess.Popen(
-            [TENURE, "register", *AT, *flags, key, "up", "--", *command], text=True,
+            [TENURE, "register", *AT, *flags, key, text, "--", *command], text=True, cwd=SCRATCH,
             env=cluster.environment(), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
             stderr=subprocess.PIPE, start_new_session=True, preexec_fn=default_signals)
         self.command = int(self.process.stdout.readline())
@@ -72,11 +87,29 @@ def check_statuses():
 
     service = Service("a")
     before = tool("get", "--json", "a")
-    got = [tool("register", "a", "typo", "--", command)[0]
-           for command in ("no-such-command", SCRATCH / "missing", SCRATCH)]
+    faults = {"no-such-command": (127, "No such file"), SCRATCH / "missing": (127, "No such file"),
+              SCRATCH: (126, "denied"), script("crlf", "#!/bin/sh\r\n"): (127, "CR LF"),
+              script("crlf-env", "#!/usr/bin/env sh\r\n"): (127, "CR LF"),
+              script("moved", "#! /no/python -u\n"): (127, "interpreter /no/python:"),
+              script("by-env", "#!/usr/bin/env no-python\n"): (127, "interpreter no-python:"),
+              script("nested", f"#!{SCRATCH}/moved\n"): (127, "interpreter /no/python:")}
+    got = {command: tool("register", "a", "typo", "--", command) for command in faults}
     suite.check("a_mistyped_command_displaces_no_instance",
-                got == [127, 127, 126] and tool("get", "--json", "a") == before, got)
+                all(got[command][0] == status and cause in got[command][2]
+                    for command, (status, cause) in faults.items()) and
+                tool("get", "--json", "a") == before, got)
     service.finish()
+
+    got = [tool("register", "a", "up", "--", script("good", f"{line}\necho ran\n"))
+           for line in ("#!/bin/sh -e", "#!/usr/bin/env sh", "#!/usr/bin/env -S sh -e", "#!", "")]
+    suite.check("scripts_run", got == [(0, "ran\n", "")] * 5, got)
+    got = cluster.run([TENURE, "register", *AT, "a", "up", "--", "printenv", "TENURE_LOCK_TOKEN"],
+                      env=cluster.environment(TENURE_LOCK_TOKEN="7"))
+    suite.check("the_variables_of_an_outer_lock_stay", got == (0, "7\n", ""), got)
+    got = tool("register", "a", "up", "--", "sh", "-c", "sleep 600 >&- 2>&- & echo $!")
+    suite.check("a_daemon_goes_on_and_gets_a_warning", cluster.is_alive(int(got[1])) and
+                got[0] == 0 and f"left process {int(got[1])} (sleep) behind" in got[2], got)
+    os.kill(int(got[1]), signal.SIGKILL)
 
 
 def check_signals():
@@ -91,6 +124,85 @@ def check_signals():
     service.finish()
     suite.check("a_killed_tool_leaves_no_command_and_no_key",
                 wait_for(lambda: not cluster.is_alive(service.command) and value("c") is None, 8))
+
+    service = Service("c", command=[sys.executable, "-c", MASTER])
+    got = service.passes_on(signal.SIGHUP), service.finish()
+    suite.check("a_signal_reaches_no_worker", got == (True, (0, "")), got)
+
+    if os.geteuid() != 0:
+        suite.skip("a_command_of_another_user_ends_with_the_tool", "it needs root")
+        return
+    service = Service("c", command=[sys.executable, "-uc", "import os, time; os.setuid(65534); "
+                                    "print(os.getpid()); time.sleep(600)"])
+    service.process.kill()
+    suite.check("a_command_of_another_user_ends_with_the_tool",
+                wait_for(lambda: not cluster.is_alive(service.command)))
+    service.finish()
+
+
+def check_health():
+    """A file decides the check. `runs` waits until so many further runs have begun."""
+    def checked(text, *flags):
+        check = f"echo >>{text}.runs; cat {text}.good && exec sh {text}.good"
+        return Service("h", "--ttl", "3s", "--check", check, *flags, text=text)
+
+    def runs(text, count):
+        def begun():
+            return len((SCRATCH / f"{text}.runs").read_bytes())
+
+        assert wait_for((SCRATCH / f"{text}.runs").exists)
+        goal = begun() + count
+        assert wait_for(lambda: begun() >= goal)
+
+    old, new = Service("h", "--ttl", "3s", text="old"), checked("new")
+    runs("new", 3)
+    suite.check("a_service_that_is_not_ready_displaces_no_instance", value("h") == "old")
+    good = SCRATCH / "new.good"
+    good.touch()
+    suite.check("its_first_success_does", wait_for(lambda: value("h") == "new"))
+    old.finish()
+
+    before = tool("get", "--json", "h")[1]
+    good.write_text("if [ -e failed ]; then rm failed; else touch failed; exit 1; fi")
+    runs("new", 4)
+    suite.check("single_failures_change_nothing",
+                json.loads(tool("get", "--json", "h")[1])["kvs"] == json.loads(before)["kvs"])
+    good.write_text("echo $$ >>hung; exec sleep 600")
+    suite.check("a_hung_check_removes_the_key", wait_for(lambda: value("h") is None))
+    suite.check("and_is_killed", wait_for(
+        lambda: not cluster.is_alive(int((SCRATCH / "hung").read_text().split()[0]))))
+    good.write_text("")
+    suite.check("a_success_brings_it_back", wait_for(lambda: value("h") == "new"))
+
+    good.unlink()
+    assert wait_for(lambda: value("h") is None)
+    successor = Service("h", text="successor")
+    good.touch()
+    runs("new", 3)
+    suite.check("a_return_leaves_a_successor_alone", value("h") == "successor")
+    good.unlink()
+    runs("new", 4)
+    suite.check("and_so_does_a_removal", value("h") == "successor")
+    successor.finish()
+    assert tool("put", "h", "by hand")[0] == 0
+    status, said = new.finish()
+    suite.check("nor_does_its_end_delete_by_name", (status, value("h")) == (7, "by hand"), said)
+    lines = [line for line in said.splitlines() if "the check" in line and " yet" not in line]
+    suite.check("each_change_is_logged_once",
+                ["succeeded" in line for line in lines] == [True, False] * 3 and
+                "a third of the TTL" in lines[1] and "status 1: cat: new.good" in lines[3], said)
+
+    full = checked("full")
+    assert tool("quota", "set", "h", "1")[0] == 0
+    (SCRATCH / "full.good").touch()
+    assert "succeeded" in next(line for line in full.process.stderr if " yet" not in line)
+    said = full.process.stderr.readline()
+    assert tool("quota", "remove", "h")[0] == 0
+    suite.check("a_full_store_is_tried_again",
+                "keeps trying" in said and wait_for(lambda: value("h") == "full"), said)
+    full.finish()
+    got = tool("register", "--check", " ", "h", "up", "--", "true")
+    suite.check("an_empty_check_is_refused", got[0] == 2 and "--check is empty" in got[2], got)
 
 
 def check_terminal():
@@ -138,6 +250,11 @@ def check_login():
     suite.check("it_logs_in", got == (0, "up", ""), got)
     got = tool("register", "--user", "root:wrong", "g", "up", "--", "echo", "started")
     suite.check("a_wrong_password_starts_no_command", got[:2] == (1, ""), got)
+    assert tool(*login, "user", "add", "guest:guest")[0] == 0
+    got = tool("register", "--user", "guest:guest", "--check", "true", "g", "up", "--", "sleep",
+               "600")
+    suite.check("a_denied_first_write_ends_a_checked_service",
+                got[0] == 1 and "no role that permits" in got[2] and "was ended" in got[2], got)
 
 
 def main():
@@ -145,6 +262,7 @@ def main():
     assert wait_for(lambda: tool("put", "ready", "yes")[0] == 0)
     check_statuses()
     check_signals()
+    check_health()
     check_terminal()
     check_outage()
     check_login()

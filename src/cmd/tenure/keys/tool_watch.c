@@ -20,14 +20,22 @@
 /* In place of a status: the output can only go on with a new list. */
 #define LIST_ANEW (-1)
 
-static void print_events(const struct tn__tool *tool, json_t *result)
+/* False: out of memory. */
+static bool print_events(const struct tn__tool *tool, json_t *result, bool is_list)
 {
     const json_t *events = json_object_get(result, "events");
-    const json_t *event;
+    json_t *event;
     size_t i;
     if (tool->json) {
+        json_array_foreach(events, i, event)
+        {
+            if ((is_list || tn__key_watch_has_more(events, i)) &&
+                json_object_set_new(event, "more", json_true()) != 0) {
+                return false;
+            }
+        }
         tn__tool_print(json_incref(result));
-        return;
+        return true;
     }
     json_array_foreach(events, i, event)
     {
@@ -36,6 +44,7 @@ static void print_events(const struct tn__tool *tool, json_t *result)
         tn__tool_print_pair(json_object_get(event, "kv"), !deleted);
     }
     tn__output_flush();
+    return true;
 }
 
 static void pause_before_retry(const struct tn__key_watch *watch)
@@ -68,7 +77,7 @@ static bool print_page(const struct tn__tool *tool, const json_t *page)
         is_whole = json_array_append_new(events, event) == 0;
     }
     if (is_whole && json_array_size(events) > 0) {
-        print_events(tool, result);
+        is_whole = print_events(tool, result, true);
     }
     json_decref(result);
     return is_whole;
@@ -182,10 +191,12 @@ static int follow(struct tn__tool *tool, struct tn__key_watch *watch, tn_time re
     enum tn__key_watch_result result;
     while ((result = tn__key_watch_read(watch, &message)) == TN_KEY_WATCH_CHANGES ||
            (result == TN_KEY_WATCH_UNREACHABLE && tn__clock_now() < retries_end)) {
-        if (result == TN_KEY_WATCH_CHANGES) {
-            print_events(tool, json_object_get(message, "result"));
-        } else {
+        if (result != TN_KEY_WATCH_CHANGES) {
             pause_before_retry(watch);
+        } else if (!print_events(tool, json_object_get(message, "result"), false)) {
+            json_decref(message);
+            tn__key_watch_disconnect(watch);
+            return tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
         }
         json_decref(message);
     }

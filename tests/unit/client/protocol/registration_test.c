@@ -15,6 +15,7 @@ static const char *const outcomes[] = {
     [TN_REGISTRATION_GOT_NO_LEASE] = "no_lease",
     [TN_REGISTRATION_GOT_CONFLICT] = "conflict",
     [TN_REGISTRATION_GOT_REFUSAL] = "refusal",
+    [TN_REGISTRATION_GOT_DENIAL] = "denial",
     [TN_REGISTRATION_GOT_FAILURE] = "failure",
     [TN_REGISTRATION_GOT_CANCELLED] = "cancelled",
     [TN_REGISTRATION_GOT_SAME] = "same",
@@ -44,6 +45,7 @@ static const char *const healths[] = {
     [TN_REGISTRATION_IS_UNSERVED] = "unserved",
     [TN_REGISTRATION_IS_REFUSED] = "refused",
     [TN_REGISTRATION_IS_SUPERSEDED] = "superseded",
+    [TN_REGISTRATION_IS_DENIED] = "denied",
 };
 
 struct trial {
@@ -57,6 +59,17 @@ static enum tn__registration_step apply(struct trial *trial, const char *event, 
     struct tn__registration *registration = &trial->registration;
     if (strcmp(event, "start") == 0) {
         return tn__registration_start(registration, ttl_ns, now);
+    }
+    if (strcmp(event, "start_withdrawn") == 0) {
+        return tn__registration_start_withdrawn(registration, ttl_ns, now);
+    }
+    if (strcmp(event, "offer") == 0 || strcmp(event, "withdraw") == 0) {
+        tn__registration_offer(registration, event[0] == 'o');
+        return trial->step;
+    }
+    if (strcmp(event, "other") == 0) {
+        return tn__registration_report(
+            registration, tn__registration_find_other(registration, (int64_t)ttl_ns), now);
     }
     if (strcmp(event, "check") == 0) {
         return tn__registration_check(registration, now);
@@ -92,7 +105,9 @@ static void check_line(struct trial *trial, const char *line, int line_number)
     trial->step = apply(trial, event, ttl_ns, now);
     if (trial->step == TN_REGISTRATION_DO_WAIT) {
         (void)snprintf(check_at, sizeof(check_at), " %d",
-                       (int)(registration->check_at / TN_MILLISECOND));
+                       registration->check_at == TN_TIME_NEVER
+                           ? -1
+                           : (int)(registration->check_at / TN_MILLISECOND));
     }
     (void)snprintf(got, sizeof(got), "%s%s %s %d", steps[trial->step], check_at,
                    healths[registration->health],

@@ -1,0 +1,147 @@
+"""Copies of the keys of a prefix, which a watch keeps up to date."""
+from __future__ import annotations
+
+import contextvars
+import functools
+import threading
+from typing import Callable, Iterator, Mapping
+
+from ._access import _Access
+from ._errors import Error, _log, _refuse_deferred
+from ._keys import _list
+from ._threads import _exiting, _OfProcess, _Thread
+from ._values import DELETE, LIST_BEGIN, PUT, Event, Pair
+from ._waiting import _BLOCKING, _run, _Waiter
+from ._watch import _Stream
+
+
+class Snapshot(Mapping[str, Pair]):
+    """The keys of a prefix at one `revision`, each with its Pair. It never changes."""
+
+    def __init__(self, pairs: dict[str, Pair], revision: int) -> None:
+        self._pairs, self.revision = pairs, revision
+
+    def __getitem__(self, key: str) -> Pair:
+        return self._pairs[key]
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._pairs)
+
+    def __len__(self) -> int:
+        return len(self._pairs)
+
+    def __repr__(self) -> str:
+        return f"Snapshot({self._pairs!r}, revision={self.revision})"
+
+
+class _Copy(_OfProcess):
+    """A snapshot shares `_pairs`, so the first change after it makes a new dict. After the first
+    list only the copy's own thread changes it, so a signal handler never meets half a change."""
+
+    def __init__(self, access: _Access, prefix: str | bytes) -> None:
+        super().__init__()
+        self.stream, self._prefix = _Stream(access, prefix, True, None), prefix
+        self._events: list[Event] = []  # of the transaction or list that is not whole yet
+        self._mutex = threading.RLock()  # guards the rest
+        self._pairs: dict[str, Pair] = {}
+        self._revision = 0
+        self._snapshot: Snapshot | None = None
+
+    def snapshot(self) -> Snapshot:
+        self.expect_here("follower")
+        with self._mutex:
+            if self._snapshot is None:
+                self._snapshot = Snapshot(self._pairs, self._revision)
+            return self._snapshot
+
+    def take(self, event: Event) -> bool:
+        """Returns whether the copy has changed."""
+        if event.kind is LIST_BEGIN:
+            self._events = []
+        self._events.append(event)
+        if event.more:
+            return False
+        events, self._events = self._events, []
+        puts = {one.key: Pair(*one[1:]) for one in events if one.kind is PUT}
+        with self._mutex:
+            if events[0].kind is LIST_BEGIN:
+                self._pairs = puts
+            else:
+                self._pairs = self._pairs if self._snapshot is None else self._pairs.copy()
+                self._pairs.update(puts)
+                for one in events:
+                    if one.kind is DELETE:
+                        self._pairs.pop(one.key, None)
+            self._revision, self._snapshot = event.revision, None
+        return True
+
+    def start(self, report: Callable[[], object] | None) -> None:
+        _Thread(functools.partial(contextvars.copy_context().run, self._follow, report)).start()
+
+    def _follow(self, report: Callable[[], object] | None) -> None:
+        try:
+            self._report(report)
+            while (event := _run(self.stream.next_until_closed(_BLOCKING))) is not None:
+                if self.take(event):
+                    self._report(report)
+        except Error as error:
+            if self.is_here() and not _exiting.is_set:
+                _log.error("the copy of %r is no longer kept up to date: %s", self._prefix, error)
+        finally:
+            self.stream.close()
+
+    def _report(self, report: Callable[[], object] | None) -> None:
+        try:
+            if report is not None:
+                report()
+        except (Exception, SystemExit):
+            _log.exception("on_change of the copy of %r has failed", self._prefix)
+
+
+async def _copy_of(access: _Access, waiter: _Waiter, prefix: str | bytes, on_change: object,
+                   timeout: float | None) -> _Copy:
+    """With its first list. A watch would wait for a member for ever, so a read comes first."""
+    if on_change is not None and not callable(on_change):
+        raise TypeError(f"on_change={on_change!r}: give a function")
+    _refuse_deferred("on_change", on_change, may_await=waiter is not _BLOCKING)
+    await _list(access, waiter, prefix, 1, timeout)
+    seconds = max(access.limit_ns(timeout) / 1e9, access.step)
+    copy = _Copy(access, prefix)
+    try:
+        while (event := await copy.stream.next(waiter, seconds)) is not None:
+            if copy.take(event):
+                return copy
+        raise Error("timeout", f"the list of {prefix!r} has not gone on for {seconds:g} s")
+    except BaseException:
+        copy.stream.close()
+        raise
+
+
+class _Following:
+    """What the followers of both clients have."""
+
+    def __init__(self, copy: _Copy) -> None:
+        self._copy = copy
+
+    def snapshot(self) -> Snapshot:
+        """The keys at the latest revision that has arrived. This sends no request."""
+        return self._copy.snapshot()
+
+    @property
+    def in_touch(self) -> bool:
+        """As for a Watch. While it is false, the copy may be out of date."""
+        return self._copy.stream.is_in_touch()
+
+
+class Follower(_Following):
+    """The result of Client.follow(). Any thread may use it. `with` closes it."""
+
+    def close(self) -> None:
+        """End the updates. The last snapshot stays."""
+        self._copy.stream.close()
+
+    def __enter__(self) -> Follower:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
