@@ -7,6 +7,8 @@ import re
 import sys
 from typing import Any
 
+from ._errors import _printable
+
 
 def _variable(option: str) -> str | None:
     """The tool treats an empty variable as unset."""
@@ -18,7 +20,8 @@ def _timeout_of_environment(text: str) -> float:
     part = rf"([0-9]+(?:\.[0-9]+)?)({'|'.join(units)})"
     seconds = sum(float(number) * units[unit] for number, unit in re.findall(part, text))
     if not re.fullmatch(f"(?:{part})+", text) or seconds == 0:
-        raise ValueError(f"TENURE_TIMEOUT={text}: write a time above 0 with its unit, such as 5s")
+        raise ValueError(f"TENURE_TIMEOUT={_printable(text)}: write a time above 0 with its unit, "
+                         "such as 5s")
     return seconds
 
 
@@ -28,7 +31,7 @@ def _password_of_environment(user: str) -> str:
         raise ValueError(f'the user "{user}" needs a password: set TENURE_PASSWORD_FILE, or '
                          f"TENURE_USER={user}:PASSWORD")
     with contextlib.nullcontext(sys.stdin) if path == "-" else open(path, encoding="utf-8") as file:
-        password = file.readline().rstrip("\r\n")
+        password = file.readline().rstrip("\r\n").lstrip("\ufeff")
     if not password:
         raise ValueError(f"TENURE_PASSWORD_FILE={path}: write the password into its first line")
     return password

@@ -24,6 +24,12 @@ def _refuse_deferred(name: str, function: object, *, may_await: bool = False,
                             "`def` without `yield`")
 
 
+def _check_callback(name: str, function: object, *, may_await: bool) -> None:
+    if function is not None and not callable(function):
+        raise TypeError(f"{name}={function!r}: give a function")
+    _refuse_deferred(name, function, may_await=may_await)
+
+
 class Error(Exception):
     """`code` is the error's name, as in api.md; "unreachable" if no server has answered."""
     cause: str | None = None  # see tenure.node.Group.propose()

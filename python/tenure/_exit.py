@@ -20,8 +20,8 @@ def _at_exit() -> None:
     """Give up all waits, and remove the registrations. Release the locks too, unless a daemon
     thread may still work under one: then they end with their time."""
     _exiting.set()
-    is_alone = all(isinstance(thread, _Thread) or thread is threading.current_thread()
-                   for thread in threading.enumerate())
+    own = threading.current_thread(), threading.main_thread()  # under eventlet they differ
+    is_alone = all(isinstance(thread, _Thread) or thread in own for thread in threading.enumerate())
     claims = [claim for claim in list(_running) if is_alone or not claim.held()]
     for claim in claims:
         claim.give_back(_IMPATIENT)

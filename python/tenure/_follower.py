@@ -7,7 +7,7 @@ import threading
 from typing import Callable, Iterator, Mapping
 
 from ._access import _Access
-from ._errors import Error, _log, _refuse_deferred
+from ._errors import Error, _check_callback, _log
 from ._keys import _list
 from ._threads import _exiting, _OfProcess, _Thread
 from ._values import DELETE, LIST_BEGIN, PUT, Event, Pair
@@ -101,9 +101,7 @@ class _Copy(_OfProcess):
 async def _copy_of(access: _Access, waiter: _Waiter, prefix: str | bytes, on_change: object,
                    timeout: float | None) -> _Copy:
     """With its first list. A watch would wait for a member for ever, so a read comes first."""
-    if on_change is not None and not callable(on_change):
-        raise TypeError(f"on_change={on_change!r}: give a function")
-    _refuse_deferred("on_change", on_change, may_await=waiter is not _BLOCKING)
+    _check_callback("on_change", on_change, may_await=waiter is not _BLOCKING)
     await _list(access, waiter, prefix, 1, timeout)
     seconds = max(access.limit_ns(timeout) / 1e9, access.step)
     copy = _Copy(access, prefix)

@@ -67,8 +67,10 @@ class _LeaderClaim(_ClientClaim):
             seconds = min(seconds, int(ttl.rstrip("ms")) / 1000)
         options = {**self._options, "table": None, "ttl": _duration(seconds)}
         lenders = [one for one in self._outer if not isinstance(one, _LeaderClaim)]
+        # In the members' restart wait a try takes the client's timeout, which may pass the limit.
+        try_seconds = 0 if self._wait_until - now() > self._access.step else 1
         if (await self._borrow(waiter, lenders, (None, tables.first)) or
-                await self._take(waiter, options, 0)):
+                await self._take(waiter, options, try_seconds)):
             return leader
         await self._step_back(waiter)
         if await self._take(waiter, options, math.inf) is None:

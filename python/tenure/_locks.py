@@ -13,7 +13,7 @@ from typing import Any, Callable
 
 from ._access import _Access
 from ._claims import _Claim, _held_claims, _running
-from ._errors import Error, LockTaken, _log, _refuse_deferred
+from ._errors import Error, LockTaken, _check_callback, _log
 from ._holding import Holding
 from ._native import (_HELD, _NOT_FOUND, _NOT_OWNER, _TIMEOUT, _WHY_BYTES, _api, _c_options,
                       _c_text, _Guard, _Holder, _Kind, _nanoseconds, _Operation, _Result, _Why)
@@ -66,7 +66,7 @@ class _ClientClaim(_Claim):
                  wait: float | None, on_lost: Callable[[Any], Any] | None) -> None:
         if access.timeout is None:  # without a limit, no other server would be tried
             raise TypeError("a lock needs a Client with a time limit, such as timeout=5")
-        _refuse_deferred("on_lost", on_lost, may_await=True)
+        _check_callback("on_lost", on_lost, may_await=True)
         super().__init__(name, wait)
         self._access, self._options, self._on_lost = access, options, on_lost
         self._outer = [one for one in _held_claims(name) if isinstance(one, _ClientClaim)]

@@ -14,6 +14,9 @@ _PHRASES = {
     "--limit ": "limit=",
     "a longer --ttl, or a smaller --margin": "a longer `ttl`",
     "a smaller --margin, or a table": "a table",
+    "(--user NAME)": "(`user` and `password`)",
+    "Give tenure the --cluster-key-file, or make a certificate": "Give `ca`, `certificate` and "
+                                                                 "`key`. Make these files",
     "--user NAME": "the Client a `user` and a `password`",
     "the option user": "the Client a `user` and a `password`",
     ", or give --cluster-key-file": "",

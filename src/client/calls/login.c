@@ -19,6 +19,10 @@ const char *tn__login_read_password(int file, char password[TN_LOGIN_PASSWORD_BY
     }
     length -= length > 0 && password[length - 1] == '\r' ? 1 : 0;
     password[length] = '\0';
+    if (strncmp(password, "\xef\xbb\xbf", 3) == 0) { /* a byte order mark */
+        length -= 3;
+        memmove(password, password + 3, length + 1);
+    }
     return count < 0 ? strerror(errno) : length == 0 ? "the line is empty or missing" : NULL;
 }
 

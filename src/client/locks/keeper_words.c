@@ -171,6 +171,8 @@ const char *tn__keeper_code(const struct tn__keeper *keeper)
     case TN_LOCK_WHY_REFUSED:
         return strcmp(reason->error, "store") == 0 && *keeper->refusal != '\0' ? keeper->refusal
                                                                                : reason->error;
+    case TN_LOCK_WHY_NO_ANSWER:
+        return "unreachable";
     case TN_LOCK_WHY_UNREACHABLE:
     case TN_LOCK_WHY_NOT_READY:
         return *reason->error != '\0' ? reason->error : "unreachable";

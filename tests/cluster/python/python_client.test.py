@@ -219,7 +219,7 @@ def who_does_not_call_the_name_of_a_silent_owner_free(name, _kind):
 def the_variables_of_the_tool_are_read(name, _kind):
     fake = Answers(lambda body: (200, granted()))
     fake.other = 200, {"token": "t"}
-    (SCRATCH / "password").write_text("in file\r\nanother\n")
+    (SCRATCH / "password").write_bytes(b"\xef\xbb\xbfin file\r\nanother\n")
 
     def client_with(options, **variables):
         os.environ.clear()

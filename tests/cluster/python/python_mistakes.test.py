@@ -102,7 +102,7 @@ def callbacks_that_would_not_run_are_refused(name, client):
                 with case.assertRaisesRegex(TypeError, option):
                     tenure.sim.run(**{"make": lambda _: machine(), "draw": lambda _: b"",
                                       option: function})
-    for function in (generator, async_generator):
+    for function in (generator, async_generator, "no function"):
         case.assertRaisesRegex(TypeError, "on_lost", client.lock(name, on_lost=function).acquire)
 
 

@@ -274,6 +274,15 @@ def start_member():
         pass
 
 
+def an_exit_under_eventlet_releases_its_lock():
+    program = ("import eventlet; eventlet.monkey_patch(); import tenure; "
+               f"tenure.Client('{PLAIN}').durable_lock('left', ttl=600).acquire()")
+    got = cluster.run([PYTHON, "-c", program],
+                      env=cluster.environment(PYTHONPATH=cluster.SOURCE / "python"))
+    suite.check("an_exit_under_eventlet_releases_its_lock", got[0] == 0 and not client.who("left"),
+                got)
+
+
 def has_packages():
     modules = "aiohttp, celery, eventlet, gevent, gunicorn, uvicorn"
     return (shutil.which("uwsgi-core") and shutil.which("uwsgi_python3") and
@@ -291,6 +300,7 @@ def main():
     hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]  # MANY watches and waits need 1,600
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     start_member()
+    an_exit_under_eventlet_releases_its_lock()
     with concurrent.futures.ThreadPoolExecutor(SERVERS_AT_ONCE) as pool:
         runs = {f"{name}{', TLS' * has_tls}": pool.submit(run_trials, *TABLE[name], has_tls)
                 for name in TABLE for has_tls in (False, True)

@@ -114,6 +114,23 @@ def a_wait_outlasts_stopped_servers_and_ended_logins(name):
             {"unauthorized"}
 
 
+def a_frozen_member_is_unreachable(name):
+    with members_of(name, 1) as members:
+        client = tenure.Client(members.endpoints)
+        cluster.freeze(members.members[0])
+        codes = [failure_of(lock.acquire).code for lock in each_kind(client, name, wait=1)]
+        members.members[0].send_signal(signal.SIGCONT)
+        assert set(codes) == {"unreachable"}, codes
+
+
+def a_leader_keeps_its_limit_in_the_restart_wait(name):
+    with starting_members(name, 3, "10m") as members:
+        client = tenure.Client(members.endpoints, timeout=600)
+        with client.lock(name, table="leader"):
+            pass
+        assert Call(client.lead(name, wait=2).acquire).failure().code == "timeout"
+
+
 def a_wait_outlasts_a_member_that_is_replaced(name):
     """The client knows only that member. It is joining, then a learner, and then votes."""
     with members_of(name, 3) as members:
@@ -169,6 +186,8 @@ def a_plain_lock_and_a_leader_wait_for_a_durable_lock(name):
 
 def main():
     python_uses.run(suite, [a_wait_outlasts_stopped_servers_and_ended_logins,
+                            a_frozen_member_is_unreachable,
+                            a_leader_keeps_its_limit_in_the_restart_wait,
                             a_wait_outlasts_a_member_that_is_replaced,
                             a_holder_keeps_its_lock_when_no_connection_is_left,
                             a_plain_lock_and_a_leader_wait_for_a_durable_lock,

@@ -284,6 +284,7 @@ static void a_password_is_one_line_of_text(void **state)
     char longest[TN_LOGIN_PASSWORD_BYTES_MAX + 1];
     memset(longest, 'x', sizeof(longest));
     assert_string_equal(read_password("one\r\nrest", 9), "one|rest");
+    assert_string_equal(read_password("\xef\xbb\xbfone\n", 7), "one|");
     assert_string_equal(read_password("a\rb", 3), "a\rb|");
     assert_string_equal(read_password("\r\n", 2), "the line is empty or missing|");
     assert_string_equal(read_password("", 0), "the line is empty or missing|");
