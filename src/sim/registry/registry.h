@@ -7,14 +7,16 @@
  *   registry_judge.c      the rules
  *
  * Three *services* register two keys, so one may be another's successor. They update their values,
- * close, are killed, and start anew. An operator deletes keys, takes their leases away, and revokes
- * leases. Two *watchers* list the keys and follow them. The first has all endpoints, and the second
- * a load balancer with health checks. Under faults, requests arrive late, answers are lost, and a
- * proxy keeps a dead stream open. All programs have the true time, and no login.
+ * close, are killed, and start anew. Half of them are withdrawn and offered, as by a health check.
+ * An operator deletes keys, takes their leases away, and revokes leases. Two *watchers* list the
+ * keys and follow them. The first has all endpoints, and the second a load balancer with health
+ * checks. Under faults, requests arrive late, answers are lost, and a proxy keeps a dead stream
+ * open. All programs have the true time, and no login.
  *
  * Judged all the time, against the model of service_judge.h:
  *   registry.write    after its start a service writes over no successor's key, and writes nothing
- *                     that the key already has (inv.G1, inv.G2)
+ *                     that the key already has (inv.G1, inv.G2, inv.G5)
+ *   registry.withdrawn  while it is withdrawn, it neither renews nor writes nor deletes (inv.G4)
  *   registry.active   it counts as active for at most a TTL from a grant, or from the sending of an
  *                     acknowledged renewal
  *   registry.closed   after a confirmed close, the key does not have its lease
@@ -22,7 +24,7 @@
  *                     Its position passes no change that it lacks (W1, W3, W4)
  *   watch.reset       it reports a store that has gone back or is foreign only after a loss (W2)
  * Judged in trials, after the faults (simulation_registry.c):
- *   registry.returns  each key gets the value of a running service, or is gone if none runs
+ *   registry.returns  each key gets the value of an offered service, or is gone without one
  *   watch.follows     each watcher comes to have all changes, also if its stream is dead, or its
  *                     member is frozen or cut off */
 #ifndef TN_SIM_REGISTRY_H
@@ -48,6 +50,8 @@ enum tn__registry_situation {
     TN_REGISTRY_KEY_REPAIRED,
     TN_REGISTRY_LEASE_REGRANTED,
     TN_REGISTRY_SUPERSEDED,
+    TN_REGISTRY_TAKEN_OVER, /* a read finds a predecessor */
+    TN_REGISTRY_WITHDRAWN,
     TN_REGISTRY_CLOSED,
     TN_REGISTRY_DELIVERED,
     TN_REGISTRY_COMPACTED,

@@ -13,6 +13,7 @@
 #define TN_REGISTRY_WATCHERS 2U
 #define TN_REGISTRY_FIRST "r/"
 #define TN_REGISTRY_END "r0"
+#define TN_REGISTRY_CHECKED 2 /* this bit of a lease: its service has started withdrawn */
 
 /* A program with one request at a time. It is the first field of a service and of a watcher. */
 struct tn__registry_program {
@@ -39,6 +40,8 @@ struct tn__registry_service {
     bool has_lease;        /* for the judge: the model has it */
     tn_time covered_until; /* likewise: see registry.active */
     uint64_t close_number; /* likewise: the first stream of its close */
+    bool was_active;       /* likewise */
+    int64_t displaced;     /* likewise: the other lease whose key it has overwritten; 0: none */
 };
 
 /* What has arrived on a watcher's stream. */
@@ -87,6 +90,12 @@ static inline bool tn__registry_service_runs(const struct tn__registry_service *
            service->decisions.state <= TN_REGISTRATION_WRITING;
 }
 
+/* Does it run, and want to have the key? */
+static inline bool tn__registry_service_is_offered(const struct tn__registry_service *service)
+{
+    return tn__registry_service_runs(service) && !service->decisions.is_withdrawn;
+}
+
 /* ---- registry.c ------------------------------------------------------------------------------ */
 
 /* Send a request to the program's endpoint. `done` follows, at `deadline` at the latest. */
@@ -103,6 +112,7 @@ struct tn__span tn__registry_new_value(struct tn__registry *registry);
 
 void tn__registry_service_start(struct tn__registry_service *service);
 void tn__registry_service_update(struct tn__registry_service *service);
+void tn__registry_service_toggle(struct tn__registry_service *service); /* offer, or withdraw */
 void tn__registry_service_close(struct tn__registry_service *service);
 void tn__registry_service_kill(struct tn__registry_service *service);
 

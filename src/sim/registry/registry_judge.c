@@ -27,13 +27,30 @@ static const struct tn__etcd_pair *find_pair(const struct tn__registry *registry
     return NULL;
 }
 
+/* A service that starts withdrawn may displace one other, until it has been active. Nothing is
+ * known of one that has been started anew since it sent the write. */
+static bool may_displace(struct tn__registry *registry, int64_t lease, int64_t other)
+{
+    bool may = (lease & TN_REGISTRY_CHECKED) != 0;
+    for (uint32_t i = 0; i < TN_REGISTRY_SERVICES; i++) {
+        struct tn__registry_service *service = &registry->services[i];
+        if (service->put.lease == lease) {
+            may = may && !service->was_active &&
+                  (service->displaced == 0 || service->displaced == other);
+            service->displaced = other;
+        }
+    }
+    return may;
+}
+
 /* Only services send transactions for these keys, and only after their start. */
-static void judge_write(const struct tn__registry *registry, const struct tn__etcd_event *change)
+static void judge_write(struct tn__registry *registry, const struct tn__etcd_event *change)
 {
     const struct tn__etcd_pair *former = change->prev_kv;
     if (former != NULL && former->lease != 0 &&
-        (former->lease != change->kv->lease ||
-         tn__span_compare(former->value, change->kv->value) == 0)) {
+        (former->lease != change->kv->lease
+             ? !may_displace(registry, change->kv->lease, former->lease)
+             : tn__span_compare(former->value, change->kv->value) == 0)) {
         BREAKS("registry.write", "revision %" PRId64 " %s", change->kv->mod_revision,
                former->lease != change->kv->lease ? "replaces a successor's key"
                                                   : "changes nothing");
@@ -82,6 +99,12 @@ void tn__registry_judge_service(const struct tn__registry_service *service)
         BREAKS("registry.active", "a service counts on %" PRIu64 " ns that its lease may lack",
                service->decisions.active_until - service->covered_until);
     }
+    if (service->decisions.is_withdrawn &&
+        (service->decisions.active_until != 0 || service->step == TN_REGISTRATION_DO_PUT ||
+         service->step == TN_REGISTRATION_DO_RENEW || service->step == TN_REGISTRATION_DO_WRITE ||
+         service->step == TN_REGISTRATION_DO_DELETE)) {
+        BREAKS("registry.withdrawn", "a withdrawn service keeps or changes its key");
+    }
     if (service->step == TN_REGISTRATION_END_CLOSED && pair != NULL &&
         pair->lease == service->put.lease && service->close_number >= registry->first_stream) {
         BREAKS("registry.closed", "a service is closed, and its key of revision %" PRId64 " stays",
@@ -95,10 +118,11 @@ bool tn__registry_has_keys(const struct tn__registry *registry)
     bool has = true;
     for (const struct tn__registry_service *one = registry->services; one < end; one++) {
         const struct tn__etcd_pair *pair = find_pair(registry, one->put.key);
-        bool is_settled = !tn__registry_service_runs(one) && (pair == NULL || pair->lease == 0);
+        bool is_settled =
+            !tn__registry_service_is_offered(one) && (pair == NULL || pair->lease == 0);
         for (const struct tn__registry_service *owner = registry->services; owner < end; owner++) {
             is_settled |= pair != NULL && pair->lease == owner->put.lease &&
-                          tn__registry_service_runs(owner) &&
+                          tn__registry_service_is_offered(owner) &&
                           tn__span_compare(pair->value, owner->put.value) == 0 &&
                           registry->world->now < owner->decisions.active_until;
         }

@@ -71,7 +71,7 @@ static enum tn__registration_outcome decode_read(struct tn__registry_service *se
     if (pair == NULL || pair->lease != service->put.lease) {
         return pair == NULL       ? TN_REGISTRATION_GOT_MISSING
                : pair->lease == 0 ? TN_REGISTRATION_GOT_UNLEASED
-                                  : TN_REGISTRATION_GOT_SUCCESSOR;
+                                  : tn__registration_find_other(&service->decisions, pair->lease);
     }
     return tn__span_compare(pair->value, service->put.value) == 0 ? TN_REGISTRATION_GOT_SAME
                                                                   : TN_REGISTRATION_GOT_OTHER_VALUE;
@@ -122,6 +122,9 @@ static void end_request(struct tn__registry_program *program, const void *respon
         is_ok && service->step == TN_REGISTRATION_DO_WRITE && service->revision == 0;
     counts[TN_REGISTRY_LEASE_REGRANTED] +=
         is_ok && service->decisions.state == TN_REGISTRATION_GRANTING;
+    counts[TN_REGISTRY_WITHDRAWN] +=
+        is_ok && service->decisions.state == TN_REGISTRATION_WITHDRAWING;
+    counts[TN_REGISTRY_TAKEN_OVER] += outcome == TN_REGISTRATION_GOT_PREDECESSOR;
     counts[TN_REGISTRY_SUPERSEDED] += outcome == TN_REGISTRATION_GOT_SUCCESSOR;
     take_step(service, tn__registration_report(&service->decisions, outcome, world->now));
 }
@@ -141,6 +144,7 @@ static void take_step(struct tn__registry_service *service, enum tn__registratio
     struct tn__registry *registry = service->program.registry;
     struct tn__world *world = registry->world;
     service->step = step;
+    service->was_active |= service->decisions.active_until != 0;
     tn__registry_judge_service(service);
     registry->counts.of[TN_REGISTRY_CLOSED] += step == TN_REGISTRATION_END_CLOSED;
     if (step == TN_REGISTRATION_DO_WAIT) {
@@ -164,8 +168,21 @@ void tn__registry_service_start(struct tn__registry_service *service)
     service->put.value = tn__registry_new_value(registry);
     service->has_lease = false;
     service->covered_until = 0;
-    take_step(service, tn__registration_start(&service->decisions, registry->options.ttl_ns,
-                                              registry->world->now));
+    service->was_active = false;
+    service->displaced = 0;
+    tn_time ttl_ns = registry->options.ttl_ns;
+    tn_time now = registry->world->now;
+    take_step(service, (service->put.lease & TN_REGISTRY_CHECKED) != 0
+                           ? tn__registration_start_withdrawn(&service->decisions, ttl_ns, now)
+                           : tn__registration_start(&service->decisions, ttl_ns, now));
+}
+
+void tn__registry_service_toggle(struct tn__registry_service *service)
+{
+    tn__registration_offer(&service->decisions, service->decisions.is_withdrawn);
+    if (service->step == TN_REGISTRATION_DO_WAIT) {
+        take_step(service, service->step);
+    }
 }
 
 void tn__registry_service_update(struct tn__registry_service *service)
