@@ -342,6 +342,7 @@ enum tn_watch_kind {
     TN_WATCH_LIST_END,   /* your copy is complete, and changes follow */
 };
 
+/* Only the library allocates this struct, and a later release may append fields. */
 struct tn_watch_event {
     enum tn_watch_kind kind;
     struct tn_pair pair; /* LIST_BEGIN, LIST_END: an empty key, and the revision of the list */
