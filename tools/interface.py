@@ -33,7 +33,7 @@ CXX = re.compile(r"^// C\+\+: (.*)\n", re.MULTILINE)
 # These constants change with each release.
 VERSION_NUMBER = re.compile(r"TN_VERSION_\w+|TN_FEATURE_LEVEL")
 # Only the library allocates these structs, so they may grow at their ends without an id.
-ALLOCATED = {"tn_pair", "tn_holder", "tn_list", "tn_result", "tn_watch_event"}
+ALLOCATED = {"tn_holder", "tn_list", "tn_result", "tn_watch_event"}
 # What the present version removes on purpose from the last release. Empty this after a release.
 REMOVED: set[str] = {
     "tn_group_truncate", "TN_READ_QUORUM",

@@ -199,8 +199,7 @@ TN_EXPORT int tn_client_holder(struct tn_client *client, const char *name, tn_ti
 
 /* ---- Keys ---------------------------------------------------------------------------------- */
 
-/* A key and its value. Both are followed by a zero byte, which their lengths do not count. Only the
- * library allocates this struct, and a later release may append fields. */
+/* A key and its value. Both are followed by a zero byte, which their lengths do not count. */
 struct tn_pair {
     const char *key;
     size_t key_bytes;

@@ -36,7 +36,8 @@ BREAKS = {
     "another_number_of_an_error": (r"TN_ERROR_BUSY = -3", "TN_ERROR_BUSY = -99", "TN_ERROR_BUSY"),
     "a_renamed_inline_function": (r"tn_version\(", "tn_more(", "Removed function"),
     "a_field_in_front_of_a_pair": (r"struct tn_pair \{", r"\g<0> int64_t more;", "int64_t more"),
-    "a_field_after_the_pair_of_an_event": (r"struct tn_pair pair;", r"\g<0> int more;", "int more"),
+    "a_pair_that_grows_inside_an_event": (r"(struct tn_pair \{.*?)\n\};", r"\1 int64_t last;\n};",
+                                          "int64_t last"),
     "a_removed_function_of_the_client": (r"int tn_watch_fd\(.*?;", "", "Removed function"),
     "another_value_of_a_macro": (r"TN_IF_ANY \(-1\)", "TN_IF_ANY (-2)", "TN_IF_ANY has changed"),
     "another_text_of_a_macro": (r'"log/"', '"logs/"', "TN_GROUP_LEASE_PREFIX"),
@@ -73,7 +74,7 @@ def changed(text, pattern, replacement):
 
 
 def grown(text):
-    for name in {name for _, name in interface.SIZE.findall(text)} | {"tn_pair"}:
+    for name in {name for _, name in interface.SIZE.findall(text)} | {"tn_holder"}:
         text = changed(text, rf"(struct {name} \{{.*?)\n\}};", r"\1 uint64_t more;\n};")
     text = changed(text, "TN_MESSAGE_KINDS_END,", r"TN_MESSAGE_MORE, \g<0>")
     for name in ("TN_VERSION_MINOR ", "TN_FEATURE_LEVEL ", 'TN_VERSION_TEXT "'):
