@@ -39,6 +39,7 @@ struct tn__standing {
     uint32_t level;        /* the feature level (format version) of the applied state */
     uint32_t loads;        /* incremented when the state machines start loading a checkpoint (K2) */
     tn_member_set resting; /* at the leader: the witnesses that the log does without (X4) */
+    uint32_t configuration; /* the version of the last applied configuration; it only rises */
     bool is_loading;
     tn_node_id self;
     tn_node_id leader; /* the leader according to the applied log; it may be down by now */

@@ -72,6 +72,7 @@ static void read_group_status(const struct tn__replica_group *group, tn_time now
     status->resting = tn__log_resting(group->log);
     tn__replica_known_tenure(group, now, status);
     const struct tn__executed_voters voters = tn__executor_standing(group->executor, status);
+    status->configuration = voters.version;
     status->voters = name_voters(group->replica, &voters);
     status->round_trip_ns = round_trip_of(group->replica, voters.places, status->leader);
 }

@@ -471,6 +471,13 @@ bool tn__kv_is_marked(const struct tn__kv *kv, int64_t id, uint64_t version);
 /* Y5: 0 if there is no such lease. */
 tn_time tn__kv_age(const struct tn__kv *kv, int64_t id);
 
+/* Y16: the number of the lease's grant, equal at all members; 0: there is no such lease. */
+uint64_t tn__kv_grant_number(const struct tn__kv *kv, int64_t id);
+
+/* Y14: visit all leases by rising unsigned id, each with its age at the time `at`. */
+typedef void tn__kv_age_visit(void *context, int64_t id, uint64_t grant, tn_time age);
+void tn__kv_visit_ages(const struct tn__kv *kv, tn_time at, tn__kv_age_visit *visit, void *context);
+
 /* Y6: set the age, unless the lease was touched since the last tn__kv_begin_survey(), or was
  * granted behind its `slot`. */
 void tn__kv_begin_survey(struct tn__kv *kv, uint64_t slot);

@@ -140,6 +140,21 @@ tn_time tn__kv_age(const struct tn__kv *kv, int64_t id)
     return lease != NULL ? tn__kv_lease_age(kv->store, lease, now_of(kv)) : 0;
 }
 
+uint64_t tn__kv_grant_number(const struct tn__kv *kv, int64_t id)
+{
+    const struct tn__kv_lease *lease = tn__kv_find_lease(kv->store, id);
+    return lease != NULL ? lease->renewal : 0;
+}
+
+void tn__kv_visit_ages(const struct tn__kv *kv, tn_time at, tn__kv_age_visit *visit, void *context)
+{
+    struct tn__kv_walk walk;
+    tn__kv_tree_seek(&kv->store->leases, tn__kv_lease_place(0), &walk);
+    for (const struct tn__kv_lease *lease; (lease = tn__kv_tree_next(&walk)) != NULL;) {
+        visit(context, lease->id, lease->renewal, tn__kv_lease_age(kv->store, lease, at));
+    }
+}
+
 void tn__kv_begin_survey(struct tn__kv *kv, uint64_t slot)
 {
     kv->store->surveys_count += 1;

@@ -13,6 +13,10 @@
  * its role by a separate lease, the *leader lease*. When that lease lapses, a member freezes the
  * ages that it reports, as of the leader lease's last renewal. They stay frozen until the member
  * has queried the next leader, and has got a prompt answer.
+ *
+ * After an orderly restart a member has *stored ages* (Y14 to Y17). They are safe, but lack the
+ * time for which the member was down. So the member is not sure, and a leader uses them only where
+ * it would otherwise give up. It then asks for the same page again, and counts them from there on.
  */
 #include "server/service/etcd_renewals.h"
 
@@ -113,7 +117,52 @@ static tn_time without_outage(const struct tn__service *service, tn_time age)
 
 static tn_time reported_age(const struct tn__service *service, int64_t lease)
 {
+    const struct tn__buffer *stored = &service->renewals.stored_ages;
+    if (stored->length > 0) {
+        return tn__stored_age(stored, lease, tn__kv_grant_number(service->kv, lease));
+    }
     return without_outage(service, tn__kv_age(service->kv, lease));
+}
+
+/* ---- Over an orderly restart ----------------------------------------------------------------- */
+
+/* Y16: the count of changes begins anew in each run, so any other configuration voids the ages. */
+static bool has_stored_ages(const struct tn__service *service)
+{
+    const struct tn__etcd_renewals *renewals = &service->renewals;
+    return tn__stored_ages_are_of(&renewals->stored_ages, renewals->status.configuration);
+}
+
+void tn__service_resume_ages(struct tn__service *service, struct tn__buffer ages)
+{
+    tn_assert(service->now == 0 && service->renewals.stored_ages.length == 0);
+    service->renewals.stored_ages = ages;
+}
+
+/* Y14: an outage may have begun that this member has not noticed yet. So the ages are those at the
+ * last renewal of the leader lease, as after a lapse of that lease (Y13). */
+static void collect_ages(struct tn__service *service, struct tn__buffer *ages)
+{
+    const struct tn__standing *status = &service->renewals.status;
+    tn_time at = status->tenure != 0 ? status->led_at : service->now;
+    at = tn__smaller(at, service->renewals.survey.outage_at);
+    tn__stored_ages_collect(ages, service->options.memory, service->kv, at, status->configuration);
+}
+
+void tn__service_stop_renewals(struct tn__service *service, struct tn__buffer *ages, tn_time now)
+{
+    tn__etcd_event_begin(service, now);
+    service->renewals.has_stopped = true;
+    tn__etcd_drop_rounds(service);
+    if (service->renewals.survey.has_finished) { /* else the host may have no replica */
+        tn__etcd_lock(service);
+        tn__etcd_look_at_standing(service);
+        if (is_sure(service)) {
+            collect_ages(service, ages);
+        }
+        tn__etcd_unlock(service);
+    }
+    tn__etcd_event_end(service);
 }
 
 /* ---- Replying to queries --------------------------------------------------------------------- */
@@ -125,18 +174,23 @@ static tn_time reported_age(const struct tn__service *service, int64_t lease)
 static bool answer_age_query(struct tn__service *service, tn_node_id from,
                              const struct tn__note *note)
 {
-    if (note->kind == TN_NOTE_ASK_VOTERS && !is_sure(service)) { /* Y7 */
+    bool is_unsure = note->kind == TN_NOTE_ASK_VOTERS && !is_sure(service); /* Y7 */
+    /* Whether stored ages are valid shows only at the query's slot (Y16). */
+    bool lags = service->renewals.status.executed < note->slot;
+    bool may_have_ages = lags ? service->renewals.stored_ages.length > 0 : has_stored_ages(service);
+    if (is_unsure && !may_have_ages) {
         tn__etcd_answer_note(service, from, TN_NOTE_UNSURE, note->id);
         return true;
     }
     if (note->kind == TN_NOTE_ASK_LEADER && tn__etcd_version_with_ages(service) == 0) { /* Y8 */
         return true;
     }
-    if (service->renewals.status.executed < note->slot) { /* Y5 */
+    if (lags) { /* Y5 */
         return false;
     }
     struct tn__buffer ages = {0};
-    tn__note_begin(&ages, service->options.memory, TN_NOTE_AGES, note->id, 0);
+    tn__note_begin(&ages, service->options.memory, is_unsure ? TN_NOTE_UNSURE : TN_NOTE_AGES,
+                   note->id, 0);
     for (uint32_t i = 0; i < note->count; i++) {
         int64_t lease = tn__note_item(note, i).lease;
         tn__note_add(&ages, service->options.memory,
@@ -172,6 +226,7 @@ static void enter_age_query_state(struct tn__service *service, enum tn__age_quer
     query->again_at = query->begun_at = service->now;
     query->slot = service->renewals.status.committed; /* Y5 */
     query->last_lease = 0;
+    query->sources = 0;
     query->gives_up = query->is_leader_prompt = false;
 }
 
@@ -190,6 +245,7 @@ static void finish_age_query(struct tn__service *service)
         query->outage_at = TN_TIME_NEVER;
     }
     query->voters = service->renewals.status.voters;
+    tn__stored_ages_drop(&service->renewals.stored_ages, service->options.heap);
     tn__etcd_member_has_ages(service);
 }
 
@@ -351,7 +407,7 @@ static void note_ages(struct tn__service *service, tn_node_id from, const struct
 /*
  * Finish one batch of leases (query->page). For each lease, store the lowest age (time since its
  * last renewal) that the queried members have reported (Y6). A leader also includes its own ages,
- * if they are up to date (is_sure()).
+ * if they count (begin_page()).
  */
 static void end_page(struct tn__service *service)
 {
@@ -373,12 +429,37 @@ static void end_page(struct tn__service *service)
     }
 }
 
+static bool is_voter_majority(const struct tn__service *service, tn_member_set voters)
+{
+    return tn__etcd_is_majority(service, (uint32_t)__builtin_popcount(voters));
+}
+
+/*
+ * Y17: no sure majority answers. If stored ages complete a majority, begin the page again with
+ * these voters, and return true. Sure voters are left out if possible, because a witness that has
+ * restarted would report an age of 0.
+ */
+static bool fall_back_on_stored_ages(struct tn__service *service)
+{
+    struct tn__etcd_age_query *query = &service->renewals.survey;
+    tn_member_set sources = query->with_stored_ages;
+    sources |= is_voter_majority(service, sources) ? 0 : query->told;
+    if (query->gives_up || !is_voter_majority(service, sources)) {
+        return false;
+    }
+    query->sources = sources;
+    query->again_at = service->now + PAGE_PAUSE_NS;
+    tn__note_drop(&query->page, service->options.memory);
+    return true;
+}
+
 /*
  * A new leader asks the voters for the renewal times of one batch of leases (query->page). Finish
  * that batch and return true if a majority has reported the times, or if the leader gives up (Y7).
  * It gives up after a timeout, or if too few voters know the times to form a majority. A voter that
  * does not know them replies UNSURE. Waiting for that voter is useless, because it can learn the
- * times only from this leader, once the leader has finished all batches.
+ * times only from this leader, once the leader has finished all batches. The function also returns
+ * true if the batch begins again, with stored ages.
  */
 static bool end_page_if_answered(struct tn__service *service)
 {
@@ -388,8 +469,15 @@ static bool end_page_if_answered(struct tn__service *service)
     tn_assert(query->state == TN_AGE_QUERY_ASKS_VOTERS && unsure_count <= voters_count);
     if (!tn__etcd_is_majority(service, (uint32_t)__builtin_popcount(query->told))) {
         tn_time patience = PAGE_TIMEOUT_ELECTIONS * service->options.election_ns;
-        query->gives_up = query->gives_up || service->now >= query->asked_at + patience ||
-                          !tn__etcd_is_majority(service, voters_count - unsure_count);
+        bool is_late = service->now >= query->asked_at + patience;
+        uint32_t possible_count = voters_count - unsure_count;
+        if ((is_late || !tn__etcd_is_majority(service, possible_count)) &&
+            fall_back_on_stored_ages(service)) {
+            return true;
+        }
+        possible_count += (uint32_t)__builtin_popcount(query->with_stored_ages);
+        query->gives_up =
+            query->gives_up || is_late || !tn__etcd_is_majority(service, possible_count);
         if (!query->gives_up) {
             return false;
         }
@@ -423,7 +511,9 @@ static bool begin_page(struct tn__service *service)
     tn_member_set self = tn__etcd_voter_bit(service, service->renewals.status.self);
     query->asked_at = query->told_at = service->now;
     query->told = leads && is_sure(service) ? self : 0; /* Y7 */
+    query->told |= self & query->sources;               /* Y17 */
     query->unsure = self & ~query->told;
+    query->with_stored_ages = query->sources == 0 && has_stored_ages(service) ? query->unsure : 0;
     return true;
 }
 
@@ -447,7 +537,8 @@ static void send_age_query(struct tn__service *service)
         tn__etcd_send_note(service, leader != service->renewals.status.self ? leader : 0,
                            &query->page);
     } else if (!end_page_if_answered(service)) {
-        tn__etcd_send_to_voters(service, query->told | query->unsure, &query->page);
+        tn_member_set left_out = query->sources != 0 ? ~query->sources : 0;
+        tn__etcd_send_to_voters(service, query->told | query->unsure | left_out, &query->page);
     }
 }
 
@@ -474,8 +565,9 @@ void tn__etcd_take_ages(struct tn__service *service, tn_node_id from, const stru
         return;
     }
     const struct tn__note page = tn__note_of(&query->page);
-    bool has_ages = note->kind == TN_NOTE_AGES && note->count == page.count;
-    if (!tn__note_id_equal(page.id, note->id)) { /* Y5 */
+    bool has_items = note->count == page.count;
+    bool has_ages = has_items && (note->kind == TN_NOTE_AGES || query->sources != 0); /* Y17 */
+    if (!tn__note_id_equal(page.id, note->id)) {                                      /* Y5 */
         return;
     }
     if (has_ages) {
@@ -483,6 +575,7 @@ void tn__etcd_take_ages(struct tn__service *service, tn_node_id from, const stru
     }
     if (query->state == TN_AGE_QUERY_ASKS_VOTERS) {
         *(has_ages ? &query->told : &query->unsure) |= tn__etcd_voter_bit(service, from);
+        query->with_stored_ages |= has_items && !has_ages ? tn__etcd_voter_bit(service, from) : 0;
         tn_maybe(end_page_if_answered(service));
     } else if (has_ages) {
         if (query->last_lease == 0) { /* Y13 */

@@ -25,6 +25,7 @@ void tn__etcd_renewals_end(struct tn__service *service)
     tn__note_drop(&renewals->survey.page, service->options.memory);
     tn__note_drop(&renewals->survey.early, service->options.memory);
     tn__note_drop(&renewals->own, service->options.memory);
+    tn__stored_ages_drop(&renewals->stored_ages, service->options.heap);
 }
 
 /* ---- Group status ---------------------------------------------------------------------------- */
@@ -132,6 +133,9 @@ static void take_note(struct tn__service *service, tn_node_id from, const struct
         [TN_NOTE_AGES] = tn__etcd_take_ages,
         [TN_NOTE_UNSURE] = tn__etcd_take_ages,
     };
+    if (service->renewals.has_stopped) { /* Y14 */
+        return;
+    }
     if (note->kind == TN_NOTE_RENEWED || note->kind == TN_NOTE_BUSY) {
         tn__etcd_take_renewed(service, note);
         return;

@@ -1,7 +1,7 @@
 /*
  * Lease renewals in memory. A renewal is not written to disk.
  * A majority records it in memory, and each new leader queries a majority for the
- * *age* of each lease: the time since its last renewal. renewals.md has the rules Y1 to Y13.
+ * *age* of each lease: the time since its last renewal. renewals.md has the rules Y1 to Y17.
  *
  * Renewing. Each member queues its clients' renewals (the *line*, etcd_lease.c) and sends them to
  * the leader in batches. The leader replicates each batch in one *round* (etcd_rounds.c):
@@ -11,7 +11,8 @@
  *
  * Learning the ages. A member sends an age query (etcd_age_query.c), and gets AGES replies.
  * A new leader sends ASK_VOTERS, and counts only the voters that know the ages (are *sure*). Other
- * members send ASK_LEADER after a restart, a checkpoint load or a change of the voters.
+ * members send ASK_LEADER after a restart, a checkpoint load or a change of the voters. Without a
+ * sure majority, the leader uses the ages that voters have stored at an orderly stop.
  *
  * Messages may be lost, delayed or duplicated. A member resends RENEW and ASK_* on a timer. The
  * leader resends HOLD when the same RENEW arrives again. A message from a member to itself is
@@ -33,6 +34,7 @@
 
 #include "common/base/numbers.h"
 #include "server/service/etcd_internal.h"
+#include "server/service/stored_ages.h"
 
 /*
  * The leader handles a renewal only after it has applied the log entries committed before it. If a

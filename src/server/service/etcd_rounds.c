@@ -89,6 +89,7 @@ static uint64_t serve_renew_item(struct tn__service *service, struct tn__etcd_ro
         return TN_NOTE_LATER;
     }
     tn__note_add(&round->hold, service->options.memory, wish);
+    tn__stored_ages_touch(&service->renewals.stored_ages, wish.lease); /* Y16 */
     return (uint64_t)tn__kv_touch(service->kv, wish.lease);
 }
 
@@ -200,6 +201,8 @@ void tn__etcd_take_hold(struct tn__service *service, tn_node_id from, const stru
         return;
     }
     for (uint32_t i = 0; i < note->count; i++) {
+        /* Y16: this also counts if the store has not yet replayed the grant. */
+        tn__stored_ages_touch(&service->renewals.stored_ages, tn__note_item(note, i).lease);
         tn_maybe(tn__kv_touch(service->kv, tn__note_item(note, i).lease) != 0);
     }
     tn__etcd_answer_note(service, from, TN_NOTE_HELD, note->id);

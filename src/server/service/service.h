@@ -49,7 +49,8 @@
  * and is PARKED. The host opens the group and calls tn__service_opened(). The service waits until
  * the store has executed all that was committed before (etcd_member.c). Then the store is *open*,
  * and the parked calls are served. A call that is parked for 1.5 election timeouts fails with "no
- * leader". It waits longer if the store is new and has not elected its first leader yet.
+ * leader". It waits longer if the store is new and has not elected its first leader yet. Over an
+ * orderly restart, the host keeps the ages of leases in a file (stored_ages.h).
  *
  * Leader failure. An attempt ends without a result, or tn__service_led() cancels it. The retry has
  * the same session id, so the command is executed at most once. At the deadline, the client gets
@@ -78,6 +79,13 @@
 void tn__service_init(struct tn__service *service, const struct tn__service_options *options);
 /* Free the remaining state. Precondition: all calls and operations have ended. */
 void tn__service_end(struct tn__service *service);
+
+/* Take over the result of tn__ages_file_take(), whose memory is from options.heap. Call this
+ * before the first event, because a renewal must change these ages (Y16). */
+void tn__service_resume_ages(struct tn__service *service, struct tn__buffer ages);
+/* The node stops. From now on this member records and acknowledges no renewal. If it is sure of the
+ * ages, they go into the empty buffer, from options.memory, for tn__ages_file_write() (Y14). */
+void tn__service_stop_renewals(struct tn__service *service, struct tn__buffer *ages, tn_time now);
 
 /* Assert the service's invariants. Call it only between events. */
 void tn__service_check(const struct tn__service *service);

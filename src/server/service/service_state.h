@@ -113,6 +113,9 @@ struct tn__etcd_age_query {
     bool gives_up; /* no majority has replied, so the remaining leases count as just renewed */
     /* The leader has answered this query's first request promptly, so it takes renewals (Y13). */
     bool is_leader_prompt;
+    /* The voters that a leader without a sure majority asks for their sure or stored ages (Y17).
+     * 0: it asks all voters, and only sure ones count. */
+    tn_member_set sources;
 
     /*
      * The request in flight to the voters or the leader; empty: none. It lists a batch (page) of
@@ -123,6 +126,7 @@ struct tn__etcd_age_query {
     tn_time told_at;
     tn_member_set told;
     tn_member_set unsure;
+    tn_member_set with_stored_ages; /* the part of `unsure` that has stored ages */
 
     /*
      * A saved request from a peer that asks when leases were last renewed. This member answers it
@@ -150,6 +154,9 @@ struct tn__etcd_renewals {
     tn_time rounds_at;
     tn_member_set spared; /* voters not needed for the majority of the last batch of renewals */
     struct tn__etcd_expiry expiry;
+    /* The ages of the last run (stored_ages.h), until this member has finished an age query. */
+    struct tn__buffer stored_ages;
+    bool has_stopped; /* tn__service_stop_renewals() was called */
 };
 
 /* The tasks of one maintenance pass, in their order (etcd_keeper.c). */

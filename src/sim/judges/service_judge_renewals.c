@@ -160,7 +160,8 @@ static tn_time outage_since(const struct tn__service_judge *judge, tn_time since
 }
 
 /* A voter must know the acknowledged renewals that it has recorded, also after a restart or an age
- * query of its own. A leader must know all of them. A witness has one age for all leases. */
+ * query of its own, and in its stored ages (Y16). A leader must know all of them. A witness has one
+ * age for all leases. */
 static void judge_ages(struct tn__service_judge *judge, const struct tn__sight *sight,
                        const struct tn__note *ages, const struct tn__note *query)
 {
@@ -197,7 +198,7 @@ void tn__judge_note_sent(struct tn__service_judge *judge, const struct tn__sight
     if (!tn__note_read(*sight->note, &note)) {
         return; /* it is not about leases */
     }
-    if (note.kind == TN_NOTE_AGES) {
+    if (note.kind == TN_NOTE_AGES || (note.kind == TN_NOTE_UNSURE && note.count > 0)) {
         const struct tn__judged_question *query = find_question(judge, note.id);
         if (query != NULL) { /* else a lost cluster has asked */
             judge_ages(judge, sight, &note, &query->note);

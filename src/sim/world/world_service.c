@@ -14,6 +14,8 @@
 #include "common/base/bytes.h"
 #include "common/base/numbers.h"
 #include "server/kv/kv_internal.h"
+#include "paxos/disk/ages_file.h"
+#include "server/service/stored_ages.h"
 #include "sim/world/world_internal.h"
 #include "node/replica/replica_view.h"
 
@@ -651,6 +653,24 @@ void tn__sim_service_run(struct tn__world_service *host)
 
 /* ---- Creation and destruction ---------------------------------------------------------------- */
 
+/* A real node only warns of an error with the ages of leases, here and in store_ages(). */
+static void resume_ages(struct tn__world_service *host)
+{
+    struct tn__buffer ages = {0};
+    tn_maybe(tn__ages_file_take(&ages, &host->memory, &host->process->node_file) == TN_OK);
+    tn__service_resume_ages(&host->service, ages);
+}
+
+/* The disk may be set to crash in any of these operations. */
+static void store_ages(struct tn__world_service *host)
+{
+    const struct tn__node_file *file = &host->process->node_file;
+    struct tn__buffer ages = {0};
+    tn__service_stop_renewals(&host->service, &ages, now_of(host));
+    tn_maybe(tn__ages_file_write(&ages, file, file->directory) == TN_OK);
+    tn__stored_ages_drop(&ages, &host->memory);
+}
+
 void tn__sim_service_new(struct tn__world_group *group)
 {
     const struct tn__world_options *world = &group->process->world->options;
@@ -703,6 +723,7 @@ void tn__sim_service_new(struct tn__world_group *group)
         .audits_all = world->service.shows_attempts != 0,
     };
     tn__service_init(&host->service, &options);
+    resume_ages(host);
 }
 
 void tn__sim_service_start(struct tn__world_service *host)
@@ -726,6 +747,9 @@ void tn__sim_service_stop(struct tn__world_service *host, bool is_orderly)
     }
     tn__sim_streams_end(host, is_orderly);
     (void)run_errands(host, TN_TIME_NEVER);
+    if (is_orderly) {
+        store_ages(host);
+    }
     tn__service_check(&host->service);
     tn_assert(host->service.calls == NULL);
 }

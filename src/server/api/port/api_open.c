@@ -135,6 +135,9 @@ static void front_stop(void *context)
 {
     struct tn__api *api = context;
     tn__api_stop(api);
+    if (api->store != NULL) {
+        tn__etcd_store_stop(api->store);
+    }
     api->probes.announces = false;
     front_turn_end(api);
 }

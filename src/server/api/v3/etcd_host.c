@@ -13,7 +13,9 @@
 #include "common/node_os/completion.h"
 #include "common/node_os/file_posix.h"
 #include "common/node_os/memory.h"
+#include "paxos/disk/ages_file.h"
 #include "paxos/disk/checkpoint.h"
+#include "server/service/stored_ages.h"
 
 /* An empty marker file in the data directory. It makes the next opening of the store raise the
  * revision: see tn__etcd_store_mark(). */
@@ -239,6 +241,24 @@ static bool has_data(const struct tn__node_file *node_file)
            faccessat((int)node_file->directory, name, F_OK, 0) == 0 || errno != ENOENT;
 }
 
+static void warn_of_ages(const struct tn__etcd_store *store, const char *action, int error)
+{
+    if (error != TN_OK) {
+        tn__node_log(store->node, TN_LEVEL_WARNING,
+                     "the file '" TN_AGES_FILE "' in the data directory can't be %s (%s). "
+                     "Leases of keys may get their whole TTL again. If this recurs, check the disk",
+                     action, tn_strerror(error));
+    }
+}
+
+static void resume_ages(struct tn__etcd_store *store)
+{
+    struct tn__buffer ages = {0};
+    warn_of_ages(store, "used",
+                 tn__ages_file_take(&ages, &tn__node_memory, tn__node_file_of(store->node)));
+    tn__service_resume_ages(&store->service, ages);
+}
+
 struct tn__etcd_store *tn__etcd_store_new(struct tn__api *api)
 {
     struct tn_node *node = api->node;
@@ -299,6 +319,9 @@ struct tn__etcd_store *tn__etcd_store_new(struct tn__api *api)
         .audits_all = api->audit != NULL,
     };
     tn__service_init(&store->service, &options);
+    if (tn__node_wait_of(node) == NULL) { /* else this store only serves the startup listener */
+        resume_ages(store);
+    }
     tn__passwords_init(&store->passwords, node, tn__node_config_of(node)->store_password_cost);
     store->had_log = has_data(tn__node_file_of(node));
     store->is_wanted = store->had_log;
@@ -331,11 +354,22 @@ void tn__etcd_store_sweep(struct tn__etcd_store *store)
     tn__etcd_encoded_clear(&store->as_json);
 }
 
+void tn__etcd_store_stop(struct tn__etcd_store *store)
+{
+    tn__service_stop_renewals(&store->service, &store->final_ages, tn__clock_now());
+}
+
 void tn__etcd_store_free(struct tn__etcd_store *store)
 {
     if (store == NULL) {
         return;
     }
+    /* Not on the loop, where a slow disk would delay the move of locks. The directory is no longer
+     * locked, but a start that comes before this write voids the file (Y15). */
+    warn_of_ages(
+        store, "written",
+        tn__ages_file_write(&store->final_ages, tn__node_file_of(store->node), store->directory));
+    tn__stored_ages_drop(&store->final_ages, &tn__memory_certain);
     tn__etcd_retention_stop(&store->retention);
     tn__backup_schedule_stop(&store->backups);
     tn__passwords_stop(&store->passwords);

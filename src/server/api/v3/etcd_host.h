@@ -84,6 +84,7 @@ struct tn__etcd_store {
     struct tn__etcd_encoded as_protobuf;
     struct tn__etcd_encoded as_json;
     struct tn__etcd_token_uses token_uses;
+    struct tn__buffer final_ages; /* the ages of leases at the stop, until they are written */
 };
 
 /* Lock the store's `mutex`. `context` is the struct tn__etcd_store. */
@@ -103,7 +104,9 @@ struct tn__etcd_store *tn__etcd_store_new(struct tn__api *api);
 /* Start opening the store's replicated log if the store has data on disk. Call this while the event
  * loop is running, but not on the loop's thread. */
 void tn__etcd_store_start(struct tn__etcd_store *store);
-/* Free the store, after the event loop has ended. NULL is allowed. */
+/* The node stops, and has ended its clients' calls. Call this on the event loop's thread. */
+void tn__etcd_store_stop(struct tn__etcd_store *store);
+/* Write the ages of leases and free the store, after the event loop has ended. NULL is allowed. */
 void tn__etcd_store_free(struct tn__etcd_store *store);
 
 /* Create an empty marker file in a data directory. TN_NODE_FILE_RECOVERED marks one from which

@@ -40,6 +40,7 @@ struct member {
     bool is_up;
     bool awaits_announcement; /* it does not know that the leader lease is held */
     bool gains;               /* its clock runs fast by DRIFT_PPM */
+    tn_time leader_silence;   /* the time since the last renewal of the leader lease */
     struct tn__etcd_ask *reads[4];
 };
 
@@ -163,7 +164,7 @@ static void host_view(void *context, struct tn__group_view *view)
     status->committed = owns ? world.committed : status->executed;
     status->version = owns && member->record == world.owner_record ? world.owner_record : 0;
     status->tenure = world.owner != NOBODY && !member->awaits_announcement ? world.tenures : 0;
-    status->led_at = member->stage.now;
+    status->led_at = member->stage.now - member->leader_silence;
     status->voters.count = (uint16_t)__builtin_popcount(member->voters);
     for (uint32_t i = 0; i < MEMBERS; i++) {
         status->voters.ids[i] = (member->voters >> i & 1U) != 0 ? (tn_node_id)(i + 1) : 0;
@@ -255,6 +256,7 @@ static void execute_next(struct member *member)
     }
     if (entry->voters != 0) {
         status->voters.changes += (uint16_t)__builtin_popcount(member->voters ^ entry->voters);
+        status->configuration += 1;
         member->voters = entry->voters;
     } else if (entry->leader != 0) {
         member->record = status->executed;
