@@ -180,8 +180,8 @@ def check_follow():
     must(*FOLLOW.inline("tenure put /app/config/mode fast").split()[1:])
     followers = [Program(commands[language]) for language in LANGUAGES]
     first = {"/app/config/mode": "fast"}
-    yield "a_follower_begins_as_printed", (have_settings(followers, first) and
-                                           repr(followers[2]) == FOLLOW.outputs[0])
+    yield "a_follower_begins_as_printed", have_settings(followers, first) and all(
+        repr(one) == FOLLOW.outputs[0] for one in followers[1:])
     second = {"/app/config/motto": r"two  w\nords", "/app/config/empty": ""}
     with app_client() as client:
         client.write([*(tenure.Put(*pair) for pair in second.items()), tenure.Delete(*first)])
