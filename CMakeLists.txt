@@ -6,7 +6,7 @@
 #
 # Inside another project (add_subdirectory, FetchContent) there are only libraries. That project
 # chooses the build type and the flags, and names in its cache begin with TN_ or contain it.
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 
 file(STRINGS include/tenure/version.h version_lines REGEX "#define TN_VERSION_(MAJOR|MINOR|PATCH)")
 foreach(line IN LISTS version_lines)
@@ -22,13 +22,20 @@ else()
     set_directory_properties(PROPERTIES EXCLUDE_FROM_ALL ON)
 endif()
 
+if(CMAKE_C_COMPILER_ID STREQUAL GNU AND CMAKE_C_COMPILER_VERSION VERSION_LESS 16 OR
+        CMAKE_C_COMPILER_ID STREQUAL Clang AND CMAKE_C_COMPILER_VERSION VERSION_LESS 22)
+    message(FATAL_ERROR "tenure is written in C23, and needs GCC 16 or Clang 22. "
+        "${CMAKE_C_COMPILER} has version ${CMAKE_C_COMPILER_VERSION}. Name another compiler in CC, "
+        "and delete ${CMAKE_BINARY_DIR}/CMakeCache.txt")
+endif()
+
 option(TN_TESTS "Offer the targets examples, tests and benchmarks" ${PROJECT_IS_TOP_LEVEL})
 option(TN_FUZZ "Build the fuzz targets (clang only)" OFF)
 option(TN_COVERAGE "Count the lines that run, for tools/coverage.py (gcc only)" OFF)
 option(TN_WERROR "Warnings are errors" OFF)
 set(TN_SANITIZE "" CACHE STRING "Sanitizers: address,undefined or thread")
 
-set(CMAKE_C_STANDARD 17)
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS OFF)
 set(CMAKE_C_VISIBILITY_PRESET hidden)
@@ -160,10 +167,9 @@ endforeach()
 file(READ ${page}/page.css page_style)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${page}/page.css)
 configure_file(${page}/page.html status_page.html @ONLY)
-file(READ ${PROJECT_BINARY_DIR}/status_page.html page_bytes HEX)
 string(SHA256 page_script "${page_script}")
 string(SHA256 page_style "${page_style}")
-foreach(part bytes script style)
+foreach(part script style)
     string(REGEX REPLACE "(..)" "0x\\1," page_${part} "${page_${part}}")
 endforeach()
 configure_file(src/server/api/monitor/status_page.c.in status_page.c @ONLY)

@@ -17,6 +17,8 @@ SUITE ?= bookworm
 HTTP_PARSER ?= auto
 BUILD :=
 JOBS ?= $(shell nproc)
+# tools/toolchain.sh fills this folder if the machine's compiler or CMake is too old.
+export PATH := $(CURDIR)/build/unpacked/toolchain/path:$(PATH)
 
 CROSS := $(if $(filter aarch64,$(shell uname -m)),,static-arm64)
 
@@ -239,6 +241,7 @@ clients: build ## python3-etcd3 and tooz run their tests; SERVER=etcd tries etcd
 
 languages: build ## the examples in Go, Java and JavaScript take locks and elect a leader
 	@tools/setup.sh test languages
+	@tools/unpack.sh node || true
 	@$(TEST) --build build --set long --only languages
 
 # The build folder gets its usual parser back.

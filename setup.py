@@ -18,7 +18,7 @@ PROJECT = pathlib.Path(__file__).resolve().parent / "packaging/python"
 LIBRARY = "libtenure-client.so.0"
 COMPILER = shlex.split(os.environ.get("CC") or "cc")
 # What the build needs, by Debian package. One of a package's headers is enough.
-PROGRAMS = {"gcc": COMPILER[0], "make": "make", "cmake": "cmake", "pkg-config": "pkg-config"}
+PROGRAMS = {"make": "make", "pkg-config": "pkg-config"}
 HEADERS = {"libc6-dev": ["stdio.h"], "libssl-dev": ["openssl/ssl.h"],
            "libjansson-dev": ["jansson.h"], "libhttp-parser-dev": ["http_parser.h", "llhttp.h"]}
 
@@ -35,9 +35,10 @@ def remedy() -> str:
     missing = [package for package, program in PROGRAMS.items() if shutil.which(program) is None]
     missing += [package for package, headers in HEADERS.items()
                 if not any(map(has_header, headers))]
+    advice = "Install tenure's wheel. A build needs CMake 4.4, and GCC 16 or Clang 22 (set CC)"
     if missing:
-        return f"Install tenure's wheel, or what is missing: apt install {' '.join(missing)}"
-    return "Install tenure's wheel, or see the errors above"
+        return f"{advice}. It also needs: apt install {' '.join(missing)}"
+    return f"{advice}: see the errors above"
 
 
 class BuildClient(build_ext):  # type: ignore[misc]

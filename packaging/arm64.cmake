@@ -1,7 +1,9 @@
 # Cross-compiles for arm64, with the libraries of `tools/unpack.sh arm64`: `make static-arm64`.
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR aarch64)
-set(CMAKE_C_COMPILER aarch64-linux-gnu-gcc)
+# Debian's cross compiler is too old. Clang uses its linker and libraries.
+set(CMAKE_C_COMPILER clang-22)
+set(CMAKE_C_COMPILER_TARGET aarch64-linux-gnu)
 set(CMAKE_LIBRARY_ARCHITECTURE aarch64-linux-gnu)
 
 get_filename_component(tn_root ${CMAKE_CURRENT_LIST_DIR}/../build/unpacked/arm64 ABSOLUTE)

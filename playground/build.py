@@ -53,9 +53,9 @@ LEFT_OUT = ("world_service*.c", "world_streams*.c")
 
 RULES = """
 root = {root}
-clang = clang --target=wasm32-wasi -Oz -mbulk-memory
+clang = clang-22 --target=wasm32-wasi -Oz -mbulk-memory
 rule compile
-  command = $clang -std=c17 -I"$root/include" -I"$root/src" -Iinclude $
+  command = $clang -std=c23 -I"$root/include" -I"$root/src" -Iinclude $
     -ffile-prefix-map="$root/=" -MD -MF $out.d -c $in -o $out
   depfile = $out.d
 rule patch

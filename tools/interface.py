@@ -154,7 +154,7 @@ def library_of(text: str, folder: pathlib.Path) -> pathlib.Path:
     types = re.findall(r"^(struct|enum) (tn_\w+) \{", text, re.MULTILINE)
     source.write_text(text + "".join(empty) +
                       "".join(f"{kind} {name} *{kind}_{name};\n" for kind, name in types))
-    output_of("gcc", "-std=c2x", "-w", "-g", "-shared", "-fPIC", source, "-o", library)
+    output_of("gcc", "-std=c23", "-w", "-g", "-shared", "-fPIC", source, "-o", library)
     return library
 
 

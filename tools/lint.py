@@ -31,7 +31,7 @@ RELEASE = "afc5a8d9"
 # The modules that have the code of that release's python/tenure.py. Git can't follow a split.
 SPLIT_FILES = {f"python/tenure/_{name}.py" for name in (
     "claims", "client", "environment", "errors", "holding", "threads")}
-C_FLAGS = ["-xc", "-std=c17", "-Iinclude", "-Isrc", "-Itests", "-Iexamples",
+C_FLAGS = ["-xc", "-std=c23", "-Iinclude", "-Isrc", "-Itests", "-Iexamples",
            '-DTN_SOURCE_DIR="."', '-DTN_BINARY_DIR="build"']
 # A source file defines _GNU_SOURCE before its includes. A header that is checked alone lacks that.
 HEADER_FLAGS = [*C_FLAGS, "-D_GNU_SOURCE="]
@@ -41,7 +41,7 @@ SUFFIXES = {".c": "c", ".h": "c", ".cpp": "c", ".hpp": "c",
             ".py": "python", ".sh": "shell", ".js": "js"}
 TSC_FLAGS = ["--allowJs", "--checkJs", "--noEmit", "--strict", "--skipLibCheck", "--target",
              "es2022", "--lib", "es2022,dom,dom.iterable"]
-CLANG_FORMAT = ["clang-format", f"--style=file:{HERE / '.clang-format'}"]
+CLANG_FORMAT = ["clang-format-22", f"--style=file:{HERE / '.clang-format'}"]
 # Without this header of `tools/unpack.sh llhttp`, clang-tidy sees nothing of llhttp's adapter.
 LLHTTP = HERE / "build/unpacked/llhttp/llhttp.h"
 FILE_FLAGS = {"src/common/http/parser_llhttp.c":
@@ -116,7 +116,7 @@ def commands_for(root: pathlib.Path, names: list[str], analyzes: bool) -> list[l
     c, python, shell, scripts = ([name for name in names if language_of(root / name) == language]
                                  for language in ("c", "python", "shell", "js"))
     typed = [name for name in python if not name.startswith("tests/")]
-    commands = [["clang-tidy", "--quiet", f"--config-file={HERE / '.clang-tidy'}",
+    commands = [["clang-tidy-22", "--quiet", f"--config-file={HERE / '.clang-tidy'}",
                  *([] if analyzes else ["--checks=-clang-analyzer-*"]), name, "--",
                  *FLAGS[pathlib.Path(name).suffix], *FILE_FLAGS.get(name, [])] for name in c]
     if c:

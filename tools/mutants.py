@@ -39,7 +39,7 @@ FOLDERS = ["include", "src/common/base", "src/common/node_base", "src/paxos/leas
            "src/sim/check"]
 FILES = ["src/cmd/sim/simulate_search.c", "src/cmd/sim/simulate_search.h",
          "tests/explore/mutants/explorer.c"]
-FLAGS = ["-std=c17", "-O2", "-Wall", "-Wno-unused-function", "-Wno-unused-parameter"]
+FLAGS = ["-std=c23", "-O2", "-Wall", "-Wno-unused-function", "-Wno-unused-parameter"]
 SECONDS_MAX = 1800
 
 

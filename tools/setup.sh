@@ -1,5 +1,6 @@
 #!/bin/sh
-# Installs the Debian packages that a build needs and this machine lacks.
+# Installs the Debian packages that a build needs and this machine lacks. toolchain.sh gets the
+# compiler and CMake.
 #
 #   tools/setup.sh [NAME...]    the packages of the product, and the named sets or packages
 #
@@ -15,6 +16,7 @@ wanted=$(awk -v sets=" $* " '/^[^#]/ {
     if (is_wanted && !seen[$1]++) print $1
 }' tools/packages.txt)
 command -v dpkg-query >/dev/null 2>&1 || exit 0
+tools/toolchain.sh
 
 # One query for all: a package that dpkg never heard of is only a complaint on stderr.
 # shellcheck disable=SC2086

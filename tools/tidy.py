@@ -74,7 +74,7 @@ SYSTEM_HEADERS = VALUE_HEADERS | set("""inttypes.h fnmatch.h
     signal.h spawn.h stdatomic.h stdlib.h strings.h sys/epoll.h sys/eventfd.h sys/file.h
     sys/ioctl.h sys/mman.h sys/prctl.h sys/random.h sys/resource.h sys/signalfd.h
     sys/socket.h sys/stat.h sys/statvfs.h sys/syscall.h sys/sysmacros.h sys/time.h
-    linux/fs.h linux/magic.h sys/vfs.h
+    linux/fs.h linux/magic.h stdckdint.h sys/vfs.h
     sys/timerfd.h sys/types.h sys/uio.h sys/un.h sys/utsname.h sys/wait.h sys/xattr.h termios.h
     threads.h time.h unistd.h wchar.h""".split())
 PUBLIC_HEADERS = set("stdarg.h stdbool.h stddef.h stdint.h".split())
@@ -529,13 +529,13 @@ def is_included_first(tree: Tree, header: pathlib.Path) -> bool:
 
 
 def check_headers_alone(tree):
-    """Every header compiles alone as C17, the public ones as C++ too."""
+    """Every header compiles alone. A public one also does so as C17 and as C++17."""
     flags = ["-fsyntax-only", "-Wall", "-Wextra", "-Wpedantic", "-Werror", f"-I{tree.root}/include",
              f"-I{tree.root}/src"]
     # Sources of the outer folders ask for the system's extensions before they include anything.
     ways = [("include", ["gcc", "-std=c17", "-Wstrict-prototypes"], "c"),
             ("include", ["g++", "-std=c++17"], "c++"),
-            ("src", ["gcc", "-std=c17", "-D_GNU_SOURCE"], "c")]
+            ("src", ["gcc", "-std=c23", "-D_GNU_SOURCE"], "c")]
     for folder, compiler, language in ways:
         for path in tree.below(folder, suffixes=(".h",)):
             if is_included_first(tree, path):

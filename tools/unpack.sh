@@ -21,6 +21,7 @@
 #   tools/unpack.sh kubernetes      its API server, controllers and kubectl, unless they are in the
 #                                   PATH. Debian has no server, so they come from conda-forge, too
 #   tools/unpack.sh hosts           bin/coredns, bin/helm and bin/docker-compose, likewise
+#   tools/unpack.sh node            Node.js 26, unless it is in the PATH; likewise
 #
 # Silent and instant when it is there. It needs no root. Status 1: it could not be fetched.
 set -eu
@@ -183,10 +184,17 @@ fetch_hosts() {
     done
 }
 
+fetch_node() {
+    from_conda_forge node nodejs=26
+    mkdir -p "$to/toolchain/path"
+    ln -s -f -r "$to/node/bin/node" "$to/toolchain/path/"
+}
+
 case "${1:-}" in
-checkers | kubernetes | hosts)
+checkers | kubernetes | hosts | node)
     [ ! -d "$to/$1" ] || exit 0
     [ "$1" != kubernetes ] || ! command -v kube-apiserver >/dev/null || exit 0
+    [ "$1" != node ] || ! node -v 2>/dev/null | grep -q -E '^v(2[6-9]|[3-9][0-9])' || exit 0
     command -v micromamba >/dev/null || { echo "$1: install micromamba to get them" >&2; exit 1; }
     ;;
 etcd | prometheus | promtool | nginx | dockerd)
@@ -199,7 +207,7 @@ arm64) [ ! -e "$to/arm64/usr/lib/aarch64-linux-gnu/libz.so" ] || exit 0 ;;
 *)
     echo "usage: tools/unpack.sh etcd|etcd-bookworm|etcd-trixie|prometheus|promtool|nginx" >&2
     echo "       tools/unpack.sh etcd3-tests|arm64|arm64-python|checkers|kubernetes" >&2
-    echo "       tools/unpack.sh hosts|emulators|llhttp|dockerd" >&2
+    echo "       tools/unpack.sh hosts|node|emulators|llhttp|dockerd" >&2
     exit 2
     ;;
 esac

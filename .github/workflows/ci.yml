@@ -38,6 +38,16 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
+      - name: Install micromamba, which fetches what Debian lacks
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+          generate-run-shell: false
+          post-cleanup: none
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       - run: .ci/run
 
   races:
@@ -62,6 +72,16 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
+      - name: Install micromamba, which fetches what Debian lacks
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+          generate-run-shell: false
+          post-cleanup: none
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       - run: make ${{ matrix.tests }} REPEAT=10 DISTURB=${{ matrix.disturb }}
 
   long-steps:
@@ -99,13 +119,16 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
-      - name: Install micromamba, which fetches Kubernetes and Docker Compose
+      - name: Install micromamba, which fetches what Debian lacks
         uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
           generate-run-shell: false
           post-cleanup: none
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       # A cgroup that has processes passes no controllers on. box.py knows the name of this leaf.
       - name: Give the container's cgroup controllers to the tests
         run: |

@@ -29,6 +29,13 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - name: Install micromamba, which fetches what Debian lacks
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+          generate-run-shell: false
+          post-cleanup: none
       - run: make release TAG="$GITHUB_REF_NAME"
       - run: tools/setup.sh test && tests/install/release.sh
       - name: Upload the image

@@ -1,4 +1,4 @@
-// etcd's lock and fenced writes over the JSON API, for Node.js 18 or later.
+// etcd's lock and fenced writes over the JSON API, for Node.js 26 or later.
 // See docs/guides/java.md.
 //
 // Each client of the lock NAME has a lease, and the key NAME/LEASE, which ends with the lease.

@@ -49,7 +49,7 @@ struct tn_size {
     {                                                                                              \
         returns tn_##name##_sized(TN_SIZES, TN_SIZED_LIST arguments);                              \
     }
-#define TN_SIZED_FUNCTION(...) TN_SIZED_DEFINE(__VA_ARGS__, return )
+#define TN_SIZED_FUNCTION(...) TN_SIZED_DEFINE(__VA_ARGS__, return)
 #define TN_SIZED_VOID_FUNCTION(...) TN_SIZED_DEFINE(__VA_ARGS__, )
 
 #endif

@@ -243,12 +243,14 @@ void a_refusal_can_be_returned_in_place_of_a_callback(void **)
     auto on_read = [&](const tenure::Error &error) { read.set_value(error.code()); };
     assert_int_equal(group.try_read_then(on_read, patience).code(), TN_OK);
     assert_int_equal(read.get_future().get(), TN_OK);
-    auto on_reply = [&](auto reply) { halted.set_value(reply.error().code()); };
+    auto on_reply = [&](const auto &reply) { halted.set_value(reply.error().code()); };
     assert_int_equal(group.try_propose("later", on_reply).code(), TN_OK);
     assert_int_not_equal(halted.get_future().get(), TN_OK);
     auto calls = std::make_shared<int>(0);
-    assert_int_equal(group.try_propose("a", [calls](auto) { ++*calls; }).code(), TN_ERROR_VERSION);
-    assert_int_equal(group.try_read_then([calls](auto) { ++*calls; }).code(), TN_ERROR_VERSION);
+    assert_int_equal(group.try_propose("a", [calls](const auto &) { ++*calls; }).code(),
+                     TN_ERROR_VERSION);
+    assert_int_equal(group.try_read_then([calls](const auto &) { ++*calls; }).code(),
+                     TN_ERROR_VERSION);
     assert_true(*calls == 0 && calls.use_count() == 1);
 }
 

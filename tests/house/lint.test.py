@@ -11,7 +11,7 @@ import tempfile
 import tap
 
 LINT = pathlib.Path(__file__).resolve().parents[2] / "tools" / "lint.py"
-TOOLS = ("git", "clang-format", "clang-tidy", "flake8", "mypy", "shellcheck", "eslint", "tsc")
+TOOLS = ("git", "clang-format-22", "clang-tidy-22", "flake8", "mypy", "shellcheck", "eslint", "tsc")
 UNTYPED = "def twice(number):\n    return 2 * number\n"
 OLD = "import os\n" + "".join(f"a{i}={i}\n" for i in range(20))
 MACRO = "#define TWICE(x) x * 2\n"
@@ -27,9 +27,9 @@ GOOD = {
 }
 # the linter that must complain, the new file, its text
 BAD = [
-    ("clang-format", "tests/b.c", CRAMPED),
-    ("clang-tidy", "src/b.h", MACRO),
-    ("clang-tidy", "tests/b.c", MACRO),
+    ("clang-format-22", "tests/b.c", CRAMPED),
+    ("clang-tidy-22", "src/b.h", MACRO),
+    ("clang-tidy-22", "tests/b.c", MACRO),
     ("flake8", "tests/b.py", "import os\n"),
     ("mypy", "tools/b.py", UNTYPED),
     ("shellcheck", "tests/b.sh", "#!/bin/sh\nrm $1\n"),

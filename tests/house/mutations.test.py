@@ -30,7 +30,7 @@ void f(int a)
 }
 """
 PROJECT = {
-    "CMakeLists.txt": """cmake_minimum_required(VERSION 3.22)
+    "CMakeLists.txt": """cmake_minimum_required(VERSION 4.4)
 project(small C)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)

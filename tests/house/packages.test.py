@@ -23,7 +23,7 @@ C_TEST = {"python3", "libcmocka-dev", "iproute2"}
 FILES = {"bin/dpkg-query": "exit 1", "bin/cmake": "", "bin/ninja": "exit 1",
          "bin/sudo": '[ "$1" != -n ] || shift; exec "$@"',
          "bin/apt-get": 'if [ "$1" = install ]; then shift 4; echo "$@" >>asked; fi',
-         "tools/unpack.sh": 'echo "$1" >>asked',
+         "tools/toolchain.sh": "", "tools/unpack.sh": 'echo "$1" >>asked',
          "tests/unit/plain_test.c": "", "tests/unit/tls_test.c": "/* packages: openssl */",
          "tests/cluster/plain.test.sh": "",
          "tests/cluster/page.test.sh": "# packages: browser nginx",

@@ -2,7 +2,7 @@
 # The core as one source (tools/amalgamate.py) compiles without warnings, for this machine and for
 # wasm32, and three of its lease machines elect an owner. TAP.
 # build: plain
-# packages: clang lld
+# packages: clang-22 lld-22
 set -u
 parts=$TN_SOURCE_DIR/tests/install/core
 flags="-std=c17 -Wall -Wextra -Werror -I$TMPDIR"
@@ -34,7 +34,7 @@ elects() { # elects COMPILER
 
 links_for_wasm32() {
     # shellcheck disable=SC2086
-    clang --target=wasm32 -ffreestanding -nostdlib $flags "-I$parts/wasm32" \
+    clang-22 --target=wasm32 -ffreestanding -nostdlib $flags "-I$parts/wasm32" \
         "$TMPDIR/tenure_core.c" "$parts/elect.c" "$parts/wasm32/libc.c" \
         -Wl,--no-entry,--export=elect -o "$TMPDIR/core.wasm"
 }
@@ -49,12 +49,12 @@ elects_in_wasm32() {
 
 "$TN_SOURCE_DIR/tools/amalgamate.py" "$TMPDIR" || exit 1
 check elects_an_owner_with_gcc elects gcc
-if ! command -v clang >/dev/null; then
+if ! command -v clang-22 >/dev/null; then
     skip elects_an_owner_with_clang "clang is not installed"
 else
-    check elects_an_owner_with_clang elects clang
+    check elects_an_owner_with_clang elects clang-22
 fi
-if ! command -v clang >/dev/null || ! command -v wasm-ld >/dev/null; then
+if ! command -v clang-22 >/dev/null || ! command -v wasm-ld-22 >/dev/null; then
     skip elects_an_owner_in_wasm32 "clang or lld is not installed"
 elif ! command -v node >/dev/null; then
     check links_for_wasm32 links_for_wasm32

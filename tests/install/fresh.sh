@@ -4,9 +4,10 @@
 #
 #   tests/install/fresh.sh [SUITE]      bookworm if it is left out
 #
-# A further such system begins with nothing but make and an archive of the last commit. There `make
-# run`, `make test`, `make lint` and the load of Kubernetes must pass, and the forms are built. A
-# compiler's warning is an error. The examples are cut out of the pages, so they run as printed.
+# A further such system begins with nothing but make, micromamba and an archive of the last commit.
+# There `make run`, `make test`, `make lint` and the load of Kubernetes must pass, and the forms are
+# built. A compiler's warning is an error. The examples are cut out of the pages, so they run as
+# printed.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 [ "$(id -u)" -eq 0 ] || { echo "run it as root: it makes systems by debootstrap" >&2; exit 2; }
@@ -68,7 +69,11 @@ system_is_made() {
 }
 
 make_run_shows_an_owner() {
-    system builder make && git archive --prefix=tenure/ HEAD | tar -x -C "$folder/builder/root" &&
+    system builder make ca-certificates &&
+        cp "$(command -v micromamba)" "$folder/builder/usr/local/bin/" &&
+        cp -r /usr/local/share/ca-certificates "$folder/builder/usr/local/share/" &&
+        inside builder update-ca-certificates &&
+        git archive --prefix=tenure/ HEAD | tar -x -C "$folder/builder/root" &&
         inside builder 'cd tenure && make run DURATION=9' >"$folder/output"
     local status=$?
     grep -v '^\[' "$folder/output"
@@ -83,7 +88,8 @@ make_test_and_make_lint_pass() {
 }
 
 all_is_built_and_the_slower_tests_of_the_library_pass() {
-    inside builder 'cd tenure && make tests &&
+    # shellcheck disable=SC2016
+    inside builder 'cd tenure && make tests && PATH=$PWD/build/unpacked/toolchain/path:$PATH &&
         tools/test.py --set ci --only "unit/* node/* sim/* engines/* fuzz/* releases/* house/tidy."'
 }
 
@@ -143,13 +149,16 @@ python_replicates_a_counter() {
         done; wait' && printed 'total 10$'
 }
 
-# pip names the packages that it lacks, and those are enough.
+# pip names the packages that it lacks. With the compiler and CMake, those are enough.
 git_url_locks() {
     local pip='venv/bin/pip install -q --no-index --no-build-isolation git+file://$PWD/sources'
     system pip git python3-venv python3-setuptools python3-wheel &&
         git clone -q --no-hardlinks . "$folder/pip/root/sources" &&
+        mkdir -p "$folder/pip/root/tenure/build/unpacked" &&
+        cp -a "$built/build/unpacked/toolchain" "$folder/pip/root/tenure/build/unpacked/" &&
         cp "$built/build/static/tenured" "$folder/pip/usr/local/bin/" &&
-        inside pip "python3 -m venv --system-site-packages venv && ! $pip 2>said &&
+        inside pip "PATH=~/tenure/build/unpacked/toolchain/path:\$PATH
+            python3 -m venv --system-site-packages venv && ! $pip 2>said &&
             apt-get install -y -q --no-install-recommends \$(sed -n 's/.*: apt install //p' said) &&
             $pip && rm -r sources" &&
         offline pip ". venv/bin/activate; $(python_example)" &&

@@ -37,6 +37,7 @@ def link_headers(folder, system):
 
 
 def main(scratch):
+    os.environ["REALGCC"] = "gcc"  # and not Debian's
     system = pathlib.Path("/usr/include")
     flags = link_headers(scratch / "common", system) + link_headers(
         scratch / "machine", system / run("gcc", "-print-multiarch").stdout.strip())

@@ -48,9 +48,11 @@ def python(program, *arguments, libraries=""):
 
 
 def check_missing_packages(url):
-    said = install("--target", SCRATCH / "failed", f"git+{url}", CC="/no/compiler")
-    suite.check("a_missing_package_is_named", "what is missing: apt install gcc\n" in said and
-                not (SCRATCH / "failed/tenure").exists(), said)
+    for name, compiler, words in (("compiler", "/no/compiler", "GCC 16 or Clang 22"),
+                                  ("package", "cc -nostdinc", "apt install libc6-dev libssl-dev")):
+        said = install("--target", SCRATCH / "failed", f"git+{url}", CC=compiler)
+        suite.check(f"a_missing_{name}_is_named",
+                    words in said and not (SCRATCH / "failed/tenure").exists(), said)
 
 
 def check_old_library(name, program):

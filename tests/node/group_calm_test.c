@@ -301,9 +301,7 @@ static void none_was_counted(void **counter)
 }
 
 #define JUDGE(text, counter)                                                                       \
-    {                                                                                              \
-        .name = (text), .test_func = none_was_counted, .initial_state = &(counter)                 \
-    }
+    {.name = (text), .test_func = none_was_counted, .initial_state = &(counter)}
 
 int main(void)
 {

@@ -23,7 +23,7 @@ import tempfile
 SOURCE = pathlib.Path(os.environ.get("TN_SOURCE_DIR", pathlib.Path(__file__).resolve().parents[2]))
 BUILD = pathlib.Path(os.environ.get("TN_BUILD_DIR", SOURCE / "build"))
 PATCHES = [SOURCE / "tests/explore/mutants", SOURCE / "tests/scenarios/mutants"]
-COMPILE = [os.environ.get("CC", "gcc"), "-std=c17", "-O0", "-w"]
+COMPILE = [os.environ.get("CC", "gcc"), "-std=c23", "-O0", "-w"]
 SECONDS_MAX = 120
 
 

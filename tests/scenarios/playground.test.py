@@ -371,8 +371,8 @@ def everything(window):
 
 def can_build():
     """Does clang link a program for WebAssembly?"""
-    return shutil.which("clang") and MUTANTS["run"](
-        ["clang", "--target=wasm32-wasi", "-xc", "-", "-o", SCRATCH / "empty.wasm"],
+    return shutil.which("clang-22") and MUTANTS["run"](
+        ["clang-22", "--target=wasm32-wasi", "-xc", "-", "-o", SCRATCH / "empty.wasm"],
         input="int main(void) { return 0; }").returncode == 0
 
 

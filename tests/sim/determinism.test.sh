@@ -3,7 +3,7 @@
 # timeout: 900
 # build: plain
 # needs: bin/tenure-sim
-# packages: clang
+# packages: clang-22
 set -eu
 cd "$TN_SOURCE_DIR"
 work=$(mktemp -d)
@@ -40,7 +40,7 @@ for file in src/sim/*/*.c src/node/replica/*.c src/node/replica/*/*.c src/paxos/
 done
 hash_of() {
     # shellcheck disable=SC2086
-    "$1" -std=c17 "$2" -D_GNU_SOURCE -DTN_MARKS -Iinclude -Isrc $sources -pthread \
+    "$1" -std=c23 "$2" -D_GNU_SOURCE -DTN_MARKS -Iinclude -Isrc $sources -pthread \
         -o "$work/sim" || return 1
     "$work/sim" | sed -n 's/^hash //p' | tr -d '\n'
     "$work/sim" logs | sed -n 's/^hash / /p' | tr -d '\n'
@@ -54,7 +54,7 @@ first=$("$simulator" run --seed 700 --seeds 20 --quiet | sed -n 's/^hash //p'
         sed -n 's/^hash / /p'
     "$simulator" run --workload store --seed 700 --seeds 10 --quiet | sed -n 's/^hash / /p')
 first=$(printf '%s' "$first" | tr -d '\n')
-compiler=$(command -v clang || command -v gcc)
+compiler=$(command -v clang-22 || command -v gcc)
 second=$(hash_of "$compiler" -O0)
 echo "1..1"
 if [ -n "$first" ] && [ "$first" = "$second" ]; then

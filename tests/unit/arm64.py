@@ -27,15 +27,16 @@ OF_THE_RUNTIME = re.compile(
 QEMU = f"qemu-aarch64 -L /usr/aarch64-linux-gnu -E LD_LIBRARY_PATH={LIBRARIES}"
 TEST_SECONDS = 3600
 RULES = f"""
+cc = clang-22 --target=aarch64-linux-gnu
 rule compile
-  command = aarch64-linux-gnu-gcc -std=c17 -O1 -Wall -Wextra -Wconversion -DTN_SLOW_BUILD=1 $
+  command = $cc -std=c23 -O1 -Wall -Wextra -Wconversion -DTN_SLOW_BUILD=1 $
     -DTN_SOURCE_DIR='"{SOURCE}"' -I{SOURCE}/include -I{SOURCE}/src -I{SOURCE}/tests $
     -MD -MF $out.d -c $in -o $out
   depfile = $out.d
 rule archive
   command = rm -f $out && aarch64-linux-gnu-ar rcs $out $in
 rule link
-  command = aarch64-linux-gnu-gcc $in -o $out -L{LIBRARIES} -lcmocka -l:libhttp_parser.a -lm
+  command = $cc $in -o $out -L{LIBRARIES} -lcmocka -l:libhttp_parser.a -lm
 """
 
 

@@ -3,7 +3,6 @@
 #ifndef TN_CLIENT_FIELDS_H
 #define TN_CLIENT_FIELDS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <jansson.h>

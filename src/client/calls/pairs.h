@@ -7,7 +7,6 @@
 #ifndef TN_CLIENT_PAIRS_H
 #define TN_CLIENT_PAIRS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

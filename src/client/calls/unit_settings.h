@@ -4,8 +4,6 @@
 #ifndef TN_CLIENT_UNIT_SETTINGS_H
 #define TN_CLIENT_UNIT_SETTINGS_H
 
-#include <stdbool.h>
-
 #define TN_SETTINGS_DIRECTORY "/etc/default"
 #define TN_SETTINGS_FILE TN_SETTINGS_DIRECTORY "/tenured"
 #define TN_KEYS_DIRECTORY "/etc/tenure"

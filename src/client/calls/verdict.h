@@ -10,8 +10,6 @@
 #ifndef TN_CLIENT_VERDICT_H
 #define TN_CLIENT_VERDICT_H
 
-#include <stdbool.h>
-
 #include <jansson.h>
 
 #include "common/base/text.h"

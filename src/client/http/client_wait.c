@@ -15,7 +15,7 @@
 /* Of the send buffer, within the longest silence. */
 #define SAMPLES 8
 
-static _Thread_local struct tn__http_observer thread_observer;
+static thread_local struct tn__http_observer thread_observer;
 
 void tn__http_observe(struct tn__http_observer observer)
 {

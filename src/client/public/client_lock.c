@@ -59,9 +59,9 @@
 /* For a session, a connection for requests, and the wait for that connection. */
 #define FREE_DESCRIPTORS_MIN 3
 
-_Static_assert(sizeof(((struct tn_guard *)NULL)->key) >=
-                   TN_LOCK_NAME_BYTES_MAX + TN_DURABLE_SUFFIX_BYTES,
-               "a guard has room for each holder's key");
+static_assert(sizeof(((struct tn_guard *)NULL)->key) >=
+                  TN_LOCK_NAME_BYTES_MAX + TN_DURABLE_SUFFIX_BYTES,
+              "a guard has room for each holder's key");
 
 enum lock_state { LOCK_WAITS, LOCK_RENEWED, LOCK_STOPPED, LOCK_ENDED };
 

@@ -59,7 +59,7 @@ struct tn__workers {
     pthread_cond_t left; /* a thread has dropped its reference */
 };
 
-static _Thread_local const struct tn__workers *workers_of_thread;
+static thread_local const struct tn__workers *workers_of_thread;
 
 /* ---- Calls, under the mutex ------------------------------------------------------------------ */
 

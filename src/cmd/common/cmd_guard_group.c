@@ -141,7 +141,7 @@ void tn__guard_pass_pending(pid_t command)
     }
 }
 
-_Noreturn void tn__guard_execute(char *const *argv)
+[[noreturn]] void tn__guard_execute(char *const *argv)
 {
     execvp(argv[0], argv);
     int reason = errno;

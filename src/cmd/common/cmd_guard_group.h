@@ -3,7 +3,6 @@
 #ifndef TN_CMD_CMD_GUARD_GROUP_H
 #define TN_CMD_CMD_GUARD_GROUP_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* Statuses of a command that could not be run, as shells have them. */
@@ -33,7 +32,7 @@ bool tn__guard_group_has(const struct tn__guard_group *group, pid_t pid);
 void tn__guard_pass_pending(pid_t command);
 
 /* Replace this process by the command, or exit with a message and one of the statuses above. */
-_Noreturn void tn__guard_execute(char *const *argv);
+[[noreturn]] void tn__guard_execute(char *const *argv);
 
 /* A part of /proc/PID/stat. */
 struct tn__process {

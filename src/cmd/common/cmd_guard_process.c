@@ -557,7 +557,8 @@ _Noreturn void tn__guard_process(int orders, int reports, char *const *argv, con
         setpgid(0, 0);
     }
     /* An old gVisor allows this only to process 1, which the tool may be. */
-    bool misses_orphans = prctl(PR_SET_CHILD_SUBREAPER, 1) != 0 && argv != NULL && !opened->is_service;
+    bool misses_orphans =
+        prctl(PR_SET_CHILD_SUBREAPER, 1) != 0 && argv != NULL && !opened->is_service;
     reset_signals();
     if (guardian.argv == NULL || misses_orphans) {
         fprintf(stderr, "%stenure: the command cannot be guarded: %s\n",

@@ -2,8 +2,6 @@
 #ifndef TN_CMD_CMD_NOTIFY_H
 #define TN_CMD_CMD_NOTIFY_H
 
-#include <stdbool.h>
-
 /* Has systemd named a socket in NOTIFY_SOCKET? */
 bool tn__notify_has_socket(void);
 

@@ -5,7 +5,6 @@
 #ifndef TN_CMD_CMD_TABLE_H
 #define TN_CMD_CMD_TABLE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -25,7 +25,7 @@
     ". If etcd starts with these files, write one key, stop it, and try again. Else remove this "  \
     "member from etcd's cluster, or restore a snapshot"
 
-_Static_assert(TN_TAKEOVER_SECRET_BYTES == TN_KV_SECRET_BYTES, "it becomes the store's secret");
+static_assert(TN_TAKEOVER_SECRET_BYTES == TN_KV_SECRET_BYTES, "it becomes the store's secret");
 
 /* ---- Files ----------------------------------------------------------------------------------- */
 

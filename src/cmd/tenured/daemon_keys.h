@@ -6,8 +6,6 @@
 #ifndef TN_CMD_DAEMON_KEYS_H
 #define TN_CMD_DAEMON_KEYS_H
 
-#include <stdbool.h>
-
 #include <tenure/node.h>
 
 /* Point the key options that name such a credential to the file that has the key at present. Other

@@ -3,8 +3,6 @@
 #ifndef TN_CMD_DAEMON_SYSTEMD_H
 #define TN_CMD_DAEMON_SYSTEMD_H
 
-#include <stdbool.h>
-
 #include <tenure/node.h>
 
 /*

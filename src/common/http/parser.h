@@ -9,7 +9,6 @@
 #ifndef TN_HTTP_PARSER_H
 #define TN_HTTP_PARSER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -52,8 +51,8 @@ enum tn__http_progress {
 
 struct tn__http_parser {
     struct tn__http_head head;
-    const char *error;                     /* after TN__HTTP_PARSED_INVALID: the reason; static */
-    _Alignas(8) unsigned char hidden[160]; /* the state of the library's adapter */
+    const char *error;                    /* after TN__HTTP_PARSED_INVALID: the reason; static */
+    alignas(8) unsigned char hidden[160]; /* the state of the library's adapter */
 };
 
 void tn__http_parser_init(struct tn__http_parser *parser, bool is_response);

@@ -7,7 +7,7 @@
 
 #include "common/base/assert.h"
 
-_Static_assert(sizeof(http_parser) <= sizeof(((struct tn__http_parser *)NULL)->hidden), "it fits");
+static_assert(sizeof(http_parser) <= sizeof(((struct tn__http_parser *)NULL)->hidden), "it fits");
 
 /* What the library's callbacks work on during one call. */
 struct fallback_feed {

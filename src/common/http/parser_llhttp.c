@@ -49,8 +49,8 @@ struct adapter {
     bool is_complete; /* llhttp has reported the end of the message */
 };
 
-_Static_assert(sizeof(struct adapter) <= sizeof(((struct tn__http_parser *)NULL)->hidden),
-               "it fits");
+static_assert(sizeof(struct adapter) <= sizeof(((struct tn__http_parser *)NULL)->hidden),
+              "it fits");
 
 /* What the functions work on during one call. */
 struct adapter_feed {

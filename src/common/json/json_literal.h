@@ -2,7 +2,6 @@
 #ifndef TN_JSON_LITERAL_H
 #define TN_JSON_LITERAL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

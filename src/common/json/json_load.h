@@ -8,8 +8,6 @@
 #ifndef TN_JSON_LOAD_H
 #define TN_JSON_LOAD_H
 
-#include <stdbool.h>
-
 #include <jansson.h>
 
 /* Why a function has returned NULL. */

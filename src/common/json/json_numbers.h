@@ -8,7 +8,6 @@
 #ifndef TN_JSON_NUMBERS_H
 #define TN_JSON_NUMBERS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <jansson.h>

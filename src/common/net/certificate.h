@@ -2,8 +2,6 @@
 #ifndef TN_NET_CERTIFICATE_H
 #define TN_NET_CERTIFICATE_H
 
-#include <stdbool.h>
-
 #include <openssl/x509v3.h>
 
 /* An unsigned certificate for `key`, with a random serial number and the subject "O=tenure".

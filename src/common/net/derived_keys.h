@@ -2,7 +2,6 @@
 #ifndef TN_NET_DERIVED_KEYS_H
 #define TN_NET_DERIVED_KEYS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -22,8 +22,8 @@ static _Atomic(tn_time) cleaning_until; /* on the clock of tn__clock_awake() */
 
 /* Threads in OpenSSL are its readers, and fork() is its writer, which goes before new readers. */
 static pthread_rwlock_t guard = PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP;
-static _Thread_local unsigned depth;
-static _Thread_local bool has_entered;
+static thread_local unsigned depth;
+static thread_local bool has_entered;
 
 static pthread_key_t thread_end;
 static bool has_thread_end;

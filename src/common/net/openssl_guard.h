@@ -18,8 +18,6 @@
 #ifndef TN_NET_OPENSSL_GUARD_H
 #define TN_NET_OPENSSL_GUARD_H
 
-#include <stdbool.h>
-
 /* Any number of threads may be between these two, and the pairs may be nested. They keep errno.
  * The first call initializes OpenSSL. A function that only reads or updates an object of its own,
  * such as a certificate or a digest, takes no global lock, and needs no guard. */

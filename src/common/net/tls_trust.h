@@ -14,8 +14,6 @@
 #ifndef TN_NET_TLS_TRUST_H
 #define TN_NET_TLS_TRUST_H
 
-#include <stdbool.h>
-
 #include <openssl/ssl.h>
 
 /* Require a peer certificate, and verify it as leniently as Go does (this file's rules 1 to 5). */

@@ -2,7 +2,6 @@
 #ifndef TN_OS_FILE_OWNER_H
 #define TN_OS_FILE_OWNER_H
 
-#include <stdbool.h>
 #include <sys/stat.h>
 
 /* Is the file's owner neither root nor the user of this process? */

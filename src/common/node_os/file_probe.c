@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -174,7 +175,7 @@ struct tn__file_space tn__file_posix_free_space(int64_t descriptor)
     if (fstatvfs((int)descriptor, &status) != 0) {
         return space;
     }
-    if (status.f_blocks != 0 && !__builtin_mul_overflow(status.f_bavail, status.f_frsize, &bytes)) {
+    if (status.f_blocks != 0 && !ckd_mul(&bytes, status.f_bavail, status.f_frsize)) {
         space.bytes = bytes;
     }
     if (status.f_files != 0) {

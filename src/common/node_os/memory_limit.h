@@ -3,7 +3,6 @@
 #ifndef TN_OS_MEMORY_LIMIT_H
 #define TN_OS_MEMORY_LIMIT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum tn__memory_measure {

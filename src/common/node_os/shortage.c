@@ -14,7 +14,7 @@
  * keep the process alive. */
 #define WRITE_WAIT_MS 1000
 
-_Noreturn void tn__shortage_end(enum tn__shortage shortage)
+[[noreturn]] void tn__shortage_end(enum tn__shortage shortage)
 {
     static const char *const messages[] = {
         [TN_SHORTAGE_MEMORY] = "tenure: this member ends, because it is out of memory. Give it "

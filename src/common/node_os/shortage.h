@@ -13,6 +13,6 @@ enum tn__shortage {
 
 /* Report the exhausted resource on standard error, and exit with status 1 [any thread or signal
  * handler]. */
-_Noreturn void tn__shortage_end(enum tn__shortage shortage);
+[[noreturn]] void tn__shortage_end(enum tn__shortage shortage);
 
 #endif

@@ -2,7 +2,6 @@
 #define _GNU_SOURCE
 #include "common/os/journal.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>

@@ -22,7 +22,7 @@ static struct {
 } batch = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 
 static struct sigaction former_actions[SIGSYS + 1];
-static _Thread_local bool thread_defers;
+static thread_local bool thread_defers;
 
 /* A log that fails (its reader has ended, the disk is full) is no reason to stop. */
 void tn__log_batch_rescue(void)

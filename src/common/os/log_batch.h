@@ -6,7 +6,6 @@
 #ifndef TN_OS_LOG_BATCH_H
 #define TN_OS_LOG_BATCH_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Call this before other threads run. It handles the signals of faults, and passes them on to

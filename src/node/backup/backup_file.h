@@ -10,7 +10,6 @@
 #ifndef TN_BACKUP_BACKUP_FILE_H
 #define TN_BACKUP_BACKUP_FILE_H
 
-#include <stdbool.h>
 #include <stdio.h>
 
 #include <openssl/evp.h>

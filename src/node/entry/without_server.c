@@ -19,10 +19,10 @@ struct server_option {
 };
 
 #define OPTION(field, of_flag)                                                                     \
-    {                                                                                              \
-        .name = #field, .flag = (of_flag), .offset = offsetof(struct tn_node_options, field),      \
-        .bytes = sizeof(((struct tn_node_options *)NULL)->field)                                   \
-    }
+    {.name = #field,                                                                               \
+     .flag = (of_flag),                                                                            \
+     .offset = offsetof(struct tn_node_options, field),                                            \
+     .bytes = sizeof(((struct tn_node_options *)NULL)->field)}
 
 /* `client_plain` is accepted, because --insecure sets it. `client_url` works without a port.
  * Derived certificates also secure the peer port, so their options are accepted, too. */

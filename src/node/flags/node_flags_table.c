@@ -12,10 +12,7 @@
  */
 #define ETCD_FLAG(of_kind, of_name, ...)                                                           \
     TN_FLAG(of_kind, of_name, __VA_ARGS__, .environment = "ETCD_")
-#define ETCD_NAME(of_name, ...)                                                                    \
-    {                                                                                              \
-        .name = (of_name), .environment = "ETCD_", .means = __VA_ARGS__                            \
-    }
+#define ETCD_NAME(of_name, ...) {.name = (of_name), .environment = "ETCD_", .means = __VA_ARGS__}
 #define ETCD_UNUSED(of_kind, of_name, ...)                                                         \
     ETCD_FLAG(of_kind, of_name, __VA_ARGS__, .unused = true, .optional = true)
 /* An option that tenured ignores, and that etcd 3.6 knows with and without "experimental-". */

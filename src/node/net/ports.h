@@ -17,7 +17,6 @@
 #ifndef TN_NET_PORTS_H
 #define TN_NET_PORTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
 

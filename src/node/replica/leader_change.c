@@ -14,7 +14,7 @@ const char *tn__replica_end_reason(const struct tn__replica *replica, uint32_t k
     const struct tn__replica_group *group = tn__replica_here(replica, key);
     if (notice->kind != TN_NOTICE_RELEASED) {
         return notice->reason != TN_REASON_EXPIRED ? "was suspended"
-               : has_paused                        ? "has lost its lease in a pause"
+               : has_paused ? "has lost its lease in a pause"
                             : "has not got a majority to renew its lease in time";
     }
     if (is_stopping || group == NULL) {

@@ -23,10 +23,10 @@ bool tn__bucket_revision_read(struct tn__span key, struct tn__bucket_revision *r
 }
 
 #define BUCKET_ROW(message, field_number, member, ...)                                             \
-    {                                                                                              \
-        .name = #member, .number = (field_number),                                                 \
-        .offset = offsetof(struct tn__bucket_##message, member), __VA_ARGS__                       \
-    }
+    {.name = #member,                                                                              \
+     .number = (field_number),                                                                     \
+     .offset = offsetof(struct tn__bucket_##message, member),                                      \
+     __VA_ARGS__}
 #define BUCKET_TYPE(message)                                                                       \
     const struct tn__etcd_type tn__bucket_##message##_type = {                                     \
         #message, sizeof(struct tn__bucket_##message), bucket_##message##_rows,                    \

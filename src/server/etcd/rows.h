@@ -19,10 +19,10 @@
 /* ROW: the struct's member has the name of the protobuf field. NAMED: the names differ. */
 #define ROW(message, number, member, ...) NAMED(message, number, #member, member, __VA_ARGS__)
 #define NAMED(message, field_number, field_name, member, ...)                                      \
-    {                                                                                              \
-        .name = (field_name), .number = (field_number),                                            \
-        .offset = offsetof(struct tn__etcd_##message, member), __VA_ARGS__                         \
-    }
+    {.name = (field_name),                                                                         \
+     .number = (field_number),                                                                     \
+     .offset = offsetof(struct tn__etcd_##message, member),                                        \
+     __VA_ARGS__}
 
 #define TYPE(message) TYPE_OF(message, -1)
 #define TYPE_WITH_ONEOF(message) TYPE_OF(message, offsetof(struct tn__etcd_##message, which))

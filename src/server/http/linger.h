@@ -7,8 +7,6 @@
 #ifndef TN_HTTP_LINGER_H
 #define TN_HTTP_LINGER_H
 
-#include <stdbool.h>
-
 #include <tenure/types.h>
 
 /* Enough for a round trip between continents, and for a client that waits for a processor. */

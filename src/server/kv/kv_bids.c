@@ -63,7 +63,7 @@ static struct indexed_bid *make_bid(const struct tn__kv_store *store,
     struct tn__span name = tn__kv_key_span(version->key);
     uint64_t digits = version->lease < 0 ? 0 - (uint64_t)version->lease : (uint64_t)version->lease;
     for (; digits != 0; digits /= 16) {
-        if (name.count == 0 || name.at[--name.count] != (uint8_t) "0123456789abcdef"[digits % 16]) {
+        if (name.count == 0 || name.at[--name.count] != (uint8_t)"0123456789abcdef"[digits % 16]) {
             return NULL;
         }
     }

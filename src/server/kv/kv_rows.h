@@ -5,15 +5,16 @@
 #include "server/etcd/types.h"
 
 #define FIELD(message, field_number, member, ...)                                                  \
-    {                                                                                              \
-        .name = #member, .number = (field_number), .offset = offsetof(struct message, member),     \
-        __VA_ARGS__                                                                                \
-    }
+    {.name = #member,                                                                              \
+     .number = (field_number),                                                                     \
+     .offset = offsetof(struct message, member),                                                   \
+     __VA_ARGS__}
 #define COMMAND_TYPE(message, rows)                                                                \
-    {                                                                                              \
-        .name = #message, .bytes = sizeof(struct message), .fields = (rows),                       \
-        .fields_count = sizeof(rows) / sizeof((rows)[0]), .which_offset = -1                       \
-    }
+    {.name = #message,                                                                             \
+     .bytes = sizeof(struct message),                                                              \
+     .fields = (rows),                                                                             \
+     .fields_count = sizeof(rows) / sizeof((rows)[0]),                                             \
+     .which_offset = -1}
 #define LIST_OF(item_type) .kind = TN_ETCD_MESSAGE, .repeated = true, .type = (item_type)
 
 #endif

@@ -169,13 +169,8 @@ static struct tn__kv_detail named_quota(const void *message)
 
 /* Entries of `audited`. */
 #define AUDITED(what, label, message, member)                                                      \
-    {                                                                                              \
-        TN_KV_DETAIL_##what, label, offsetof(struct message, member), NULL                         \
-    }
-#define FOUND_BY(function)                                                                         \
-    {                                                                                              \
-        .find = (function)                                                                         \
-    }
+    {TN_KV_DETAIL_##what, label, offsetof(struct message, member), NULL}
+#define FOUND_BY(function) {.find = (function)}
 
 static const struct tn__kv_row command_rows[] = {
     [TN_KV_PUT] = {ETCD_TYPE(put_request), ETCD_TYPE(put_response), tn__kv_run_put,

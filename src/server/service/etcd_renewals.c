@@ -123,7 +123,7 @@ void tn__etcd_answer_note(struct tn__service *service, tn_node_id to, enum tn__n
 
 static void take_note(struct tn__service *service, tn_node_id from, const struct tn__note *note)
 {
-    static void (*const takers[TN_NOTE_KINDS_END])(struct tn__service * service, tn_node_id from,
+    static void (*const takers[TN_NOTE_KINDS_END])(struct tn__service *service, tn_node_id from,
                                                    const struct tn__note *note) = {
         [TN_NOTE_RENEW] = tn__etcd_take_renew,
         [TN_NOTE_HOLD] = tn__etcd_take_hold,

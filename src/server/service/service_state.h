@@ -318,10 +318,7 @@ struct tn__etcd_reads {
 #define TN_ETCD_CODES_END 17U
 
 /* Bucket bounds of the latency histogram in milliseconds, as in etcd. */
-#define TN_ETCD_CALL_MS                                                                            \
-    {                                                                                              \
-        5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000                                      \
-    }
+#define TN_ETCD_CALL_MS {5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000}
 #define TN_ETCD_CALL_BORDERS 11U
 
 struct tn__etcd_method_count {

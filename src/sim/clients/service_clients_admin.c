@@ -6,13 +6,10 @@
 #include "server/etcd/operator_messages.h"
 #include "server/kv/kv_certificates.h"
 
-#define TEXT(literal)                                                                              \
-    {                                                                                              \
-        (const uint8_t *)(literal), sizeof(literal) - 1                                            \
-    }
+#define TEXT(literal) {(const uint8_t *)(literal), sizeof(literal) - 1}
 #define ROLE "role"
 
-_Static_assert(TN_GUARDED_LETTER == 's', "the permissions below meet there");
+static_assert(TN_GUARDED_LETTER == 's', "the permissions below meet there");
 
 static const struct tn__etcd_permission permissions[] = {
     {TN_ETCD_PERMISSION_READWRITE, TEXT("a"), TEXT("s")},
@@ -24,25 +21,13 @@ struct admin_call {
     const void *request;
 };
 
-#define REQUEST(name, ...)                                                                         \
-    &(const struct tn__etcd_##name##_request)                                                      \
-    {                                                                                              \
-        __VA_ARGS__                                                                                \
-    }
+#define REQUEST(name, ...) &(const struct tn__etcd_##name##_request){__VA_ARGS__}
 #define GRANT(which)                                                                               \
-    {                                                                                              \
-        "Auth/RoleGrantPermission", REQUEST(role_grant_permission, TEXT(ROLE),                     \
-                                            (struct tn__etcd_permission *)&permissions[which])     \
-    }
+    {"Auth/RoleGrantPermission", REQUEST(role_grant_permission, TEXT(ROLE),                        \
+                                         (struct tn__etcd_permission *)&permissions[which])}
 #define REVOKE                                                                                     \
-    {                                                                                              \
-        "Auth/RoleRevokePermission",                                                               \
-            REQUEST(role_revoke_permission, TEXT(ROLE), TEXT("s"), TEXT("t"))                      \
-    }
-#define GRANT_ROLE                                                                                 \
-    {                                                                                              \
-        "Auth/UserGrantRole", REQUEST(user_grant_role, TEXT(TN_SIM_USER), TEXT(ROLE))              \
-    }
+    {"Auth/RoleRevokePermission", REQUEST(role_revoke_permission, TEXT(ROLE), TEXT("s"), TEXT("t"))}
+#define GRANT_ROLE {"Auth/UserGrantRole", REQUEST(user_grant_role, TEXT(TN_SIM_USER), TEXT(ROLE))}
 
 static const struct admin_call setup_calls[] = {
     {"Auth/UserAdd", REQUEST(user_add, TEXT("root"), .password = TEXT(TN_SIM_ROOT_PASSWORD))},

@@ -10,7 +10,7 @@ static const char key_names[2][KEYS + 1][3] = {
     {"s0", "s1", "s2", "s3", "s4", "s5", "s6", "s7", "s8"},
 };
 
-_Static_assert(TN_GUARDED_LETTER == 's', "the second kind is guarded");
+static_assert(TN_GUARDED_LETTER == 's', "the second kind is guarded");
 
 struct writer {
     struct tn__service_client *client;

@@ -30,7 +30,7 @@
 /* After so many lease times without an action, a mark has its full chance again. */
 #define CALM_LEASES 4U
 
-static _Thread_local struct tn__faults *thread_faults;
+static thread_local struct tn__faults *thread_faults;
 
 static uint64_t pick_below(struct tn__faults *faults, uint64_t bound)
 {

@@ -85,7 +85,7 @@ enum tn__allowance {
 #undef TN_ALLOWANCE_ENUM
         TN_ALLOWANCES_COUNT,
 };
-_Static_assert(TN_ALLOWANCES_COUNT <= TN_ALLOWANCES_MAX, "the world counts each allowance");
+static_assert(TN_ALLOWANCES_COUNT <= TN_ALLOWANCES_MAX, "the world counts each allowance");
 
 /* Returns `applies`, and counts a use if that is true. */
 static inline bool tn__allows(struct tn__world *world, enum tn__allowance allowance, bool applies)

@@ -21,8 +21,8 @@
 
 #define CODE_DEADLINE_EXCEEDED 4U
 
-_Static_assert(TN_SERVED_COUNT * sizeof(uint64_t) <= sizeof((struct tn__world_counts){0}.served),
-               "each is counted");
+static_assert(TN_SERVED_COUNT * sizeof(uint64_t) <= sizeof((struct tn__world_counts){0}.served),
+              "each is counted");
 
 const struct tn__rare_state tn__served_states[TN_SERVED_COUNT] = {
 #define TN_SERVED_STATE(name, floor, sentence) {sentence, TN_SCOPE_STORE, floor},

@@ -291,7 +291,7 @@ static void explain_lease(struct tn__story *story, const struct tn_notice *notic
         EXPLAIN(REFUSAL, "P5", "must wait and try again, because %s",
                 notice->reason == TN_REASON_OUTBID      ? "another ballot was higher"
                 : notice->reason == TN_REASON_CONTENDED ? "another lease is still valid"
-                : notice->reason != TN_REASON_HELD      ? "no majority has agreed"
+                : notice->reason != TN_REASON_HELD ? "no majority has agreed"
                                                    : PHRASE("node %u has %s", notice->node, lock));
         break;
     default:

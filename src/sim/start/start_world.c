@@ -47,7 +47,7 @@ static void run_init(struct tn__start_world *world, struct tn__start_machine *ma
         .files = tn__sim_disk_files(machine->disk),
         .path = "data",
         .alone = &hello.members,
-        .table_names = (const char(*)[TN_NAME_BYTES_MAX + 1]) hello.table_names,
+        .table_names = (const char (*)[TN_NAME_BYTES_MAX + 1]) hello.table_names,
         .tables_count = hello.tables_count,
     };
     memcpy(options.digest, hello.cluster_id, sizeof(options.digest));

@@ -223,7 +223,7 @@ int tn__world_obey(struct tn__world *world, uint32_t process, struct tn__members
      * change. So report TN_ERROR_BUSY ("in progress") to the invariant checkers. */
     struct tn__sight sight = {.kind = TN_SIGHT_ORDERED,
                               .order = order,
-                              .word = (uint64_t) - (node->is_dying ? TN_ERROR_BUSY : error)};
+                              .word = (uint64_t)-(node->is_dying ? TN_ERROR_BUSY : error)};
     tn__world_tell(world, &sight, process);
     tn__sim_turn_end(node);
     return error;

@@ -410,11 +410,17 @@ static void free_call(struct tn__etcd_call *call)
 }
 
 #define FORM(grpc)                                                                                 \
-    {                                                                                              \
-        .next = next_message, .write = write_message, .write_part = write_part, .finish = finish,  \
-        .refuse = refuse, .queue = queue, .keep = keep, .leave = leave, .free = free_call,         \
-        .await_room = await_room, .is_grpc = (grpc)                                                \
-    }
+    {.next = next_message,                                                                         \
+     .write = write_message,                                                                       \
+     .write_part = write_part,                                                                     \
+     .finish = finish,                                                                             \
+     .refuse = refuse,                                                                             \
+     .queue = queue,                                                                               \
+     .keep = keep,                                                                                 \
+     .leave = leave,                                                                               \
+     .free = free_call,                                                                            \
+     .await_room = await_room,                                                                     \
+     .is_grpc = (grpc)}
 
 /* The two simulated transports, indexed by a stream's options.measures. The second one simulates
  * gRPC, which needs the length of a long response in advance. */

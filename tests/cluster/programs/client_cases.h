@@ -149,10 +149,7 @@ static inline struct signals read_signals(void)
     return signals;
 }
 
-#define CASE(name)                                                                                 \
-    {                                                                                              \
-#name, name                                                                                \
-    }
+#define CASE(name) {#name, name}
 
 struct client_case {
     const char *name;

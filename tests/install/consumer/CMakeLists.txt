@@ -1,5 +1,5 @@
 # A project that knows tenure only as installed: dynamically, and statically.
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(consumer LANGUAGES C)
 set(CMAKE_C_STANDARD 17)
 find_package(tenure 0.1 REQUIRED COMPONENTS static)

@@ -1,5 +1,5 @@
 # A project that builds tenure as a part of itself: from the git repository at URL, or from FOLDER.
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(parent LANGUAGES C)
 
 if(URL)

@@ -1,5 +1,5 @@
 # A project that links one PART of tenure: from the git repository at URL, or else as installed.
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(part LANGUAGES C)
 
 if(URL)

@@ -8,7 +8,7 @@
 #define LOGIN "POST /v3/auth/authenticate {'name':'ann','password':'secret'}"
 
 #define ETCD_ERROR(status, code, text)                                                             \
-#status " {'code':" #code ",'message':'etcdserver: " text "'}"
+    #status " {'code':" #code ",'message':'etcdserver: " text "'}"
 #define NO_LEADER ETCD_ERROR(503, 14, "no leader")
 #define TIMED_OUT ETCD_ERROR(503, 14, "request timed out")
 #define DENIED ETCD_ERROR(403, 7, "permission denied")

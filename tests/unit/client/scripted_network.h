@@ -52,11 +52,11 @@
 #include "unit/client/scripted_texts.h"
 
 #define MS ((tn_time)TN_MILLISECOND)
-#define IN(ms) (tn__clock_now() + (tn_time)(ms)*MS)
+#define IN(ms) (tn__clock_now() + (tn_time)(ms) * MS)
 #define SERVE(request, answer) add_step(request, 0, answer)
-#define SERVE_AFTER(ms, request, answer) add_step(request, (tn_time)(ms)*MS, answer)
+#define SERVE_AFTER(ms, request, answer) add_step(request, (tn_time)(ms) * MS, answer)
 /* Send lines, END or CLOSE on the last stream, so long after the last step. */
-#define PUSH(ms, lines) add_step(NULL, (tn_time)(ms)*MS, lines)
+#define PUSH(ms, lines) add_step(NULL, (tn_time)(ms) * MS, lines)
 #define SCRIPTED(test) cmocka_unit_test_setup_teardown(test, open_network, close_network)
 
 enum { STEPS_MAX = 512, PEERS_MAX = 256, LISTENERS = 5, REAL_PATIENCE_MS = 60000 };

@@ -16,7 +16,6 @@
 #ifndef TN_CMD_TOOL_WAITING_H
 #define TN_CMD_TOOL_WAITING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The lock that a command waits for. The texts must stay valid until tn__waiting_close(). */

@@ -66,7 +66,7 @@ static json_t *plain_message(const struct tn__etcd_type *type, const json_t *mes
             json_object_set_new(plain, field->name,
                                 field->kind == TN_ETCD_TEXT   ? json_string(text)
                                 : field->kind == TN_ETCD_BOOL ? json_boolean(json_is_true(value))
-                                : json_is_integer(value)      ? json_deep_copy(value)
+                                : json_is_integer(value) ? json_deep_copy(value)
                                                          : json_integer(strtoll(text, NULL, 10)));
         } else if (value != NULL && field->type != &tn__etcd_header_type) {
             json_object_set_new(plain, field->name, plain_message(field->type, value));

@@ -2,7 +2,6 @@
 #ifndef TN_CMD_TOOL_ROLLBACK_H
 #define TN_CMD_TOOL_ROLLBACK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -91,7 +91,7 @@ static void read_errors(struct tn__health *health)
     }
 }
 
-static _Noreturn void become_run(const char *command, int errors, pid_t parent)
+[[noreturn]] static void become_run(const char *command, int errors, pid_t parent)
 {
     sigset_t none;
     int nowhere = open("/dev/null", O_RDWR | O_CLOEXEC);

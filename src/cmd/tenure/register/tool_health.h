@@ -8,7 +8,6 @@
 #ifndef TN_CMD_TOOL_HEALTH_H
 #define TN_CMD_TOOL_HEALTH_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include <tenure/types.h>

@@ -32,7 +32,6 @@
 
 #include <semaphore.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #include <tenure/types.h>
 

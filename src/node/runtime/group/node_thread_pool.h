@@ -9,7 +9,6 @@
 #define TN_NODE_NODE_THREAD_POOL_H
 
 #include <pthread.h>
-#include <stdbool.h>
 
 struct tn__pool_thread;
 

@@ -52,7 +52,7 @@ static struct tn__history_sample read_totals(struct tn__api *api, tn_time now)
 }
 
 /* A total can decrease when a group is closed. The difference is then 0. */
-#define FIGURE_count(now, before) ((now)-tn__smaller(now, before))
+#define FIGURE_count(now, before) ((now) - tn__smaller(now, before))
 #define FIGURE_level(now, before) (now)
 
 void tn__history_sample(struct tn__api *api, tn_time now)

@@ -122,7 +122,7 @@ void tn__api_audit_end(struct tn__connection *connection, enum tn__audit_outcome
     record.error = error;
     record.count = 0;
     char *lists[TN_AUDIT_DETAILS_MAX];
-    _Static_assert(sizeof(fields) == sizeof(lists), "each field has a place in the record");
+    static_assert(sizeof(fields) == sizeof(lists), "each field has a place in the record");
     for (uint32_t i = 0; i < TN_AUDIT_DETAILS_MAX; i++) {
         lists[i] = add_field(&record, audited->body, fields[i]);
     }

@@ -19,7 +19,6 @@
 #ifndef TN_API_API_EXCHANGE_H
 #define TN_API_API_EXCHANGE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

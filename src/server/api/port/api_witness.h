@@ -6,8 +6,6 @@
 #ifndef TN_API_API_WITNESS_H
 #define TN_API_API_WITNESS_H
 
-#include <stdbool.h>
-
 struct tn__api_call;
 
 /* Does a witness serve the route with this path? It can't check a login. So where one is required,

@@ -9,7 +9,6 @@
 #ifndef TN_API_AUDIT_OUTPUT_H
 #define TN_API_AUDIT_OUTPUT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

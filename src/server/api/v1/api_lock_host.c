@@ -14,9 +14,9 @@
 #include "node/replica/peers/replica_relay.h"
 #include "node/replica/replica_view.h"
 
-_Static_assert(TN_API_CLIENT_BYTES_MAX == TN_FORWARD_CLIENT_BYTES_MAX, "a client's name fits");
-_Static_assert(TN__HTTP_AUTHORIZATION_BYTES_MAX == TN_FORWARD_TOKEN_BYTES_MAX, "a token fits");
-_Static_assert(TN_FORWARD_NOTE_BYTES_MAX <= TN_RELAY_NOTE_BYTES_MAX, "a note can be relayed");
+static_assert(TN_API_CLIENT_BYTES_MAX == TN_FORWARD_CLIENT_BYTES_MAX, "a client's name fits");
+static_assert(TN__HTTP_AUTHORIZATION_BYTES_MAX == TN_FORWARD_TOKEN_BYTES_MAX, "a token fits");
+static_assert(TN_FORWARD_NOTE_BYTES_MAX <= TN_RELAY_NOTE_BYTES_MAX, "a note can be relayed");
 
 static struct tn__forward_cluster get_cluster(void *context)
 {

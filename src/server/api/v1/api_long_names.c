@@ -16,7 +16,7 @@
 
 #define BUCKETS_COUNT TN__CLIENTS_DEFAULT
 
-_Static_assert(SHA256_DIGEST_LENGTH == TN_LOCK_DIGEST_BYTES, "the digest is SHA-256");
+static_assert(SHA256_DIGEST_LENGTH == TN_LOCK_DIGEST_BYTES, "the digest is SHA-256");
 
 struct tn__long_name {
     struct tn__long_name *next;  /* in its bucket */

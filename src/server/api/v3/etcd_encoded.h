@@ -7,8 +7,6 @@
 #ifndef TN_API_ETCD_ENCODED_H
 #define TN_API_ETCD_ENCODED_H
 
-#include <stdbool.h>
-
 #include "common/base/buffer.h"
 #include "server/etcd/messages.h"
 

@@ -83,7 +83,7 @@ void tn__password_cache_add(struct tn__password_cache *cache, const char *hash,
 {
     uint8_t mac[MAC_BYTES];
     if (cache != NULL && compute_mac(cache, hash, password, mac)) {
-        uint8_t(*set)[MAC_BYTES] = cache->sets[tn__get_u32(mac) % SETS_COUNT];
+        uint8_t (*set)[MAC_BYTES] = cache->sets[tn__get_u32(mac) % SETS_COUNT];
         memmove(set + 1, set, (SET_ENTRIES - 1) * sizeof(set[0]));
         memcpy(set[0], mac, MAC_BYTES);
     }

@@ -12,8 +12,6 @@
 #ifndef TN_API_ETCD_PASSWORD_CACHE_H
 #define TN_API_ETCD_PASSWORD_CACHE_H
 
-#include <stdbool.h>
-
 struct tn__password_cache;
 
 /* NULL: there is no memory or no randomness. The functions below accept that as a cache that stays

@@ -149,10 +149,10 @@ static void backups_leave_the_space_that_the_data_needs(void **state)
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         const struct tn__backup_space space = {.free_bytes = rows[i].free * MIB,
                                                .old_bytes = rows[i].old * MIB,
-                                               .new_bytes = rows[i].new *MIB,
+                                               .new_bytes = rows[i].new * MIB,
                                                .has_data = rows[i].data > 0,
                                                .state_bytes = 36 * MIB,
-                                               .data_bytes = rows[i].data *MIB,
+                                               .data_bytes = rows[i].data * MIB,
                                                .segment_bytes = 32 * MIB};
         const struct tn__backup_plan plan = tn__backup_space_plan(&space);
         assert_int_equal(plan.delete_bytes, rows[i].deleted * MIB);

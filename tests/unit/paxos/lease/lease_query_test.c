@@ -83,7 +83,7 @@ static void deliver(struct model *model, struct state state, uint32_t i)
     model->finds_free |= outcome == (variant == ONE_ROUND ? TN_QUERY_CONFIRM : TN_QUERY_FREE);
     state.free = (uint8_t)query.free;
     state.confirmed = (uint8_t)query.confirmed;
-    state.reported &= (uint8_t) ~(1U << i);
+    state.reported &= (uint8_t)~(1U << i);
     state.reports[i] = (struct acceptor){0};
     if (outcome == TN_QUERY_CONFIRM) {
         state.asked = state.free;
@@ -118,7 +118,7 @@ static void expand(struct model *model, const struct state *state, uint32_t i)
     if ((state->asked >> i & 1U) != 0) {
         next = *state;
         next.reports[i] = state->acceptors[i];
-        next.asked &= (uint8_t) ~(1U << i);
+        next.asked &= (uint8_t)~(1U << i);
         next.reported |= (uint8_t)(1U << i);
         reach(model, &next, "reports", i);
     }

@@ -7,10 +7,7 @@
 
 #include "server/service/audit_record.h"
 
-#define BYTES(text)                                                                                \
-    {                                                                                              \
-        (const uint8_t *)(text), sizeof(text) - 1                                                  \
-    }
+#define BYTES(text) {(const uint8_t *)(text), sizeof(text) - 1}
 
 static struct tn__audit_record record;
 static char line[TN_AUDIT_LINE_BYTES_MAX + 1];

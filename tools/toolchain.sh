@@ -1,0 +1,51 @@
+#!/bin/sh
+# Gets GCC 16 and CMake 4.4 from conda-forge if this machine's are older, since Debian has neither.
+# They go into build/unpacked/toolchain, whose folder path/ the Makefile searches first.
+#
+# Silent and instant when nothing is missing. It needs no root. Status 1: it could not fetch them.
+set -eu
+cd "$(dirname "$0")/.."
+to=$PWD/build/unpacked/toolchain
+PATH=$to/path:$PATH
+
+is_at_least() { # is_at_least LEAST VERSION
+    printf '%s\n' "$1" "$2" | sort -C -V
+}
+
+# CMake checks a compiler that CC names.
+{ [ -n "${CC:-}" ] || is_at_least 16 "$(cc -dumpversion 2>/dev/null)"; } &&
+    is_at_least 4.4 "$(cmake --version 2>/dev/null | sed -n 's/^cmake version //p')" && exit 0
+
+if ! command -v micromamba >/dev/null; then
+    echo "tenure needs GCC 16 as cc, and CMake 4.4. Install them, or install micromamba," \
+        "with which make fetches them" >&2
+    exit 1
+fi
+echo "fetching: GCC 16 and CMake 4.4"
+machine=$(uname -m)
+platform=linux-$(echo "$machine" | sed 's/x86_64/64/')
+rm -rf "$to"
+micromamba create -q -y -p "$to" --override-channels -c conda-forge \
+    "gcc_impl_$platform=16" "gxx_impl_$platform=16" "cmake>=4.4" >/dev/null
+
+# The compilers use the machine's headers and libraries, and none of those beside them. What they
+# build runs without this folder, unless it is C++ or has a sanitizer.
+mkdir "$to/path"
+wrap() { # wrap NAME PROGRAM PATTERN: arguments that match PATTERN need the compiler's libraries
+    cat >"$to/path/$1" <<END
+#!/bin/sh
+case "\$*" in $3) set -- "\$@" '-Wl,-rpath,$to/runtime' ;; esac
+exec '$to/bin/$machine-conda-linux-gnu-$2' --sysroot=/ \\
+    -B/usr/lib/$machine-linux-gnu -idirafter /usr/include/$machine-linux-gnu "\$@"
+END
+    chmod +x "$to/path/$1"
+}
+rm "$to"/lib/gcc/*/*/specs # it gives each program a run path
+mkdir "$to/runtime"
+cp -L "$to"/lib/lib*san.so.* "$to"/lib/libstdc++.so.6 "$to"/lib/libgcc_s.so.1 "$to/runtime/"
+for name in cc gcc; do wrap $name gcc '*-fsanitize*'; done
+for name in c++ g++; do wrap $name g++ '*'; done
+for name in gcc-ar gcc-nm gcc-ranlib gcov; do
+    ln -s "../bin/$machine-conda-linux-gnu-$name" "$to/path/$name"
+done
+ln -s ../bin/cmake "$to/path/"
