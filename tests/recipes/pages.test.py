@@ -34,7 +34,7 @@ BLOCKS_WITHOUT_RECIPE = {
     "guides/python.md": ["except tenure.LockTaken", "tenure.aio",  # python_guide.test.py
                          "def run_once_per_period"],  # key_ttl.test.py
     "guides/state_machine.md": ["int main(", "for i in a b c"],  # tests/install
-    "start/install.md": ["apt install gcc"],  # tests/install/fresh.sh
+    "start/install.md": ["apt install libc6-dev"],  # tests/install/fresh.sh
     "guides/three_machines.md": ["make install", "make deb"],  # tests/install
 }
 TITLES_WITHOUT_RECIPE = {
