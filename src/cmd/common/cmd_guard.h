@@ -35,7 +35,7 @@
  *
  * `tenure register` has a guardian, too. Its command is a *service*, which holds no lock. Therefore
  *   G8 each signal for a service goes only to the command, the guardian ends with it, and what it
- *      has left behind goes on.
+ *      has left behind goes on, with a warning.
  *
  * Completeness: the guardian is a child subreaper, so every descendant whose parent has died
  * becomes its child, processes that left the group included. It kills its children until a search

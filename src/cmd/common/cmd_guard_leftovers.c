@@ -3,14 +3,20 @@
 #include "cmd/common/cmd_guard_leftovers.h"
 
 #include <dirent.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "cmd/common/cmd_guard_group.h"
 #include "cmd/common/cmd_print.h"
 #include "common/os/journal.h"
+
+/* Workers may need a moment to follow their master. */
+#define WARNING_PAUSES 50
+#define WARNING_PAUSE_MS 20
 
 void tn__leftovers_add(struct tn__leftovers *leftovers, pid_t pid)
 {
@@ -62,6 +68,29 @@ void tn__leftovers_print(const struct tn__leftovers *leftovers)
         tn__cmd_print(stderr, "%stenure: ended process %d (%s), which the command left behind\n",
                       tn__journal_stderr(TN_LEVEL_WARNING), (int)leftovers->items[i].pid, name);
     }
+}
+
+void tn__leftovers_warn(void)
+{
+    struct tn__leftovers leftovers = {0};
+    pid_t child = 0;
+    for (int pauses = 0; pauses < WARNING_PAUSES && (child = waitpid(-1, NULL, WNOHANG)) >= 0;) {
+        if (child == 0) {
+            (void)poll(NULL, 0, WARNING_PAUSE_MS);
+            pauses++;
+        }
+    }
+    if (child >= 0) {
+        tn__leftovers_find(&leftovers);
+    }
+    if (leftovers.count > 0) {
+        tn__cmd_print(stderr,
+                      "%stenure: the command has left process %d (%s)%s behind, without the key. "
+                      "If that is the server, run it in the foreground, and in a script by exec\n",
+                      tn__journal_stderr(TN_LEVEL_WARNING), (int)leftovers.items[0].pid,
+                      leftovers.items[0].name, leftovers.count > 1 ? " and others" : "");
+    }
+    tn__leftovers_free(&leftovers);
 }
 
 void tn__leftovers_free(struct tn__leftovers *leftovers)

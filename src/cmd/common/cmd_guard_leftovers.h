@@ -30,6 +30,9 @@ void tn__leftovers_find(struct tn__leftovers *leftovers);
 /* Name each process on standard error. */
 void tn__leftovers_print(const struct tn__leftovers *leftovers);
 
+/* G8: warn if a descendant of this process runs on for a second. */
+void tn__leftovers_warn(void);
+
 void tn__leftovers_free(struct tn__leftovers *leftovers);
 
 #endif

@@ -586,6 +586,9 @@ _Noreturn void tn__guard_process(int orders, int reports, char *const *argv, con
     guard(&guardian);
     report(&guardian, TN_GUARD_GONE);
     tn__leftovers_free(&guardian.leftovers);
+    if (guardian.is_service) {
+        tn__leftovers_warn();
+    }
     if (release != NULL) {
         release_after_tool(&guardian, release);
     }

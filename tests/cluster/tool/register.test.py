@@ -8,6 +8,8 @@ import signal
 import subprocess
 import sys
 import tempfile
+import termios
+import tty
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "house"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
@@ -20,9 +22,13 @@ MEMBER = cluster.Cluster(1, scratch=SCRATCH)
 AT = ["--endpoints", MEMBER.endpoint(0)]
 # It prints each signal, and ends when its input ends.
 SERVER = """
-import os, signal, sys
-for name in "SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT":
-    signal.signal(getattr(signal, name), lambda number, _: os.write(1, b"%d\\n" % number))
+import os, signal, sys, threading
+signals = {signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGQUIT}
+def print_signals():  # a handler would miss the signal that comes just before the read
+    while True:
+        os.write(1, b"%d\\n" % signal.sigwait(signals))
+signal.pthread_sigmask(signal.SIG_BLOCK, signals)
+threading.Thread(target=print_signals, daemon=True).start()
 os.write(1, b"%d\\n" % os.getpid())
 sys.stdin.read()
 sys.exit(7)
@@ -109,6 +115,10 @@ def check_statuses():
     got = tool("register", "a", "up", "--", "sh", "-c", "sleep 600 >&- 2>&- & echo $!")
     suite.check("a_daemon_goes_on_and_gets_a_warning", cluster.is_alive(int(got[1])) and
                 got[0] == 0 and f"left process {int(got[1])} (sleep) behind" in got[2], got)
+    os.kill(int(got[1]), signal.SIGKILL)
+    got = cluster.run(["sh", "-c", 'sleep 600 >&- 2>&- & echo $!; exec "$@"', "sh", TENURE,
+                       "register", *AT, "a", "up", "--", "true"], env=cluster.environment())
+    suite.check("a_process_beside_the_command_gets_none", (got[0], got[2]) == (0, ""), got)
     os.kill(int(got[1]), signal.SIGKILL)
 
 
@@ -201,6 +211,11 @@ def check_health():
     suite.check("a_full_store_is_tried_again",
                 "keeps trying" in said and wait_for(lambda: value("h") == "full"), said)
     full.finish()
+    typo = Service("h", "--ttl", "24h", "--check", "echo first >&2; no-such-check")
+    said = typo.process.stderr.readline()
+    suite.check("a_mistyped_check_is_reported_at_once_with_its_last_line",
+                "status 127" in said and "no-such-check" in said and "first" not in said, said)
+    typo.finish()
     got = tool("register", "--check", " ", "h", "up", "--", "true")
     suite.check("an_empty_check_is_refused", got[0] == 2 and "--check is empty" in got[2], got)
 
@@ -212,6 +227,9 @@ def check_terminal():
         os.execve(TENURE, [TENURE, "register", *AT, "d", "up", "--", sys.executable, "-c", SERVER],
                   cluster.environment())
     with open(terminal, "r+b", buffering=0) as screen:
+        modes = termios.tcgetattr(terminal)
+        modes[tty.LFLAG] |= termios.NOFLSH  # or Ctrl-C could discard what the command prints
+        termios.tcsetattr(terminal, termios.TCSANOW, modes)
         screen.readline()
         screen.write(b"\x03")
         shown = screen.readline()

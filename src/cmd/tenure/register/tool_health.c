@@ -37,7 +37,7 @@ bool tn__health_is_good(const struct tn__health *health)
 static void pass(struct tn__health *health)
 {
     if (!tn__health_is_good(health)) {
-        tn__cmd_print(stderr, "%stenure: the check has succeeded, so the service is registered\n",
+        tn__cmd_print(stderr, "%stenure: the check has succeeded\n",
                       tn__journal_stderr(TN_LEVEL_INFO));
     }
     health->state = TN_HEALTH_PASSING;
@@ -60,10 +60,9 @@ static void fail(struct tn__health *health, const char *reason)
         }
     }
     if (news != NULL) {
-        tn__cmd_print(stderr, "%stenure: the check %s: %s%s%.*s\n",
+        tn__cmd_print(stderr, "%stenure: the check %s: %s%s%s\n",
                       tn__journal_stderr(TN_LEVEL_WARNING), news, reason,
-                      health->said[0] != '\0' ? ": " : "", (int)strcspn(health->said, "\n"),
-                      health->said);
+                      health->said[0] != '\0' ? ": " : "", health->said);
     }
 }
 
@@ -82,11 +81,15 @@ static void read_errors(struct tn__health *health)
 {
     char bytes[4096];
     ssize_t count = health->errors >= 0 ? read(health->errors, bytes, sizeof(bytes)) : 0;
-    size_t length = strlen(health->said);
-    if (count > 0) {
-        (void)snprintf(health->said + length, sizeof(health->said) - length, "%.*s", (int)count,
-                       bytes);
-    } else if (count == 0) {
+    for (ssize_t i = 0; i < count; i++) {
+        if (bytes[i] == '\n' || bytes[i] == '\r') {
+            health->column = 0;
+        } else if (health->column < sizeof(health->said) - 1) {
+            health->said[health->column++] = bytes[i];
+            health->said[health->column] = '\0';
+        }
+    }
+    if (count == 0) {
         close_errors(health);
     }
 }
@@ -98,7 +101,7 @@ static void read_errors(struct tn__health *health)
     (void)setpgid(0, 0);
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     (void)sigemptyset(&none);
-    if (getppid() == parent && dup2(errors, STDERR_FILENO) >= 0 &&
+    if (getppid() == parent && dup2(errors, STDERR_FILENO) >= 0 && nowhere >= 0 &&
         dup2(nowhere, STDIN_FILENO) >= 0 && dup2(nowhere, STDOUT_FILENO) >= 0) {
         (void)sigprocmask(SIG_SETMASK, &none, NULL);
         (void)execl("/bin/sh", "sh", "-c", command, (char *)NULL);
@@ -112,6 +115,7 @@ static void begin_run(struct tn__health *health)
     int ends[2];
     pid_t parent = getpid();
     health->said[0] = '\0';
+    health->column = 0;
     health->due_at = tn__clock_now() + health->interval_ns;
     if (pipe2(ends, O_CLOEXEC) != 0) {
         fail(health, strerror(errno));
@@ -166,6 +170,9 @@ void tn__health_reaped(struct tn__health *health, int status)
     if (status == 0) {
         pass(health);
         return;
+    }
+    if (WEXITSTATUS(status) == TN_CMD_NOT_FOUND && health->slow_at != TN_TIME_NEVER) {
+        health->slow_at = 0; /* a mistyped check does not get better */
     }
     (void)snprintf(reason, sizeof(reason), "%s %d", WIFSIGNALED(status) ? "signal" : "status",
                    WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));

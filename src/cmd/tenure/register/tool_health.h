@@ -27,7 +27,8 @@ struct tn__health {
     tn_time slow_at; /* STARTING: from then on a failure is logged */
     pid_t pid;       /* of the run, and its process group; 0: none runs */
     int errors;      /* the run's standard error, for poll(); -1: it has none */
-    char said[160];  /* the first bytes from there */
+    char said[160];  /* its last line that is not empty */
+    size_t column;   /* in that line; 0: the line has ended */
 };
 
 struct tn__health tn__health_begin(const char *command, tn_time interval_ns);

@@ -22,7 +22,6 @@
 
 #include "common/base/numbers.h"
 #include "client/public/client_internal.h"
-#include "cmd/common/cmd_guard_leftovers.h"
 #include "cmd/common/cmd_signals.h"
 #include "cmd/tenure/access/tool_auth.h"
 #include "cmd/tenure/calls/tool_waiting.h"
@@ -39,9 +38,6 @@
 
 /* If this program is killed, the command has so long after its SIGTERM. */
 #define STOP_NS (30 * TN_SECOND)
-
-/* A process that outlives the command by this time is reported. */
-#define LEFTOVER_NS TN_SECOND
 
 #define CLIENT_OPTIONS_MAX 7
 
@@ -194,22 +190,23 @@ static void finish_removal(struct service *service)
 
 /* ---- The command ----------------------------------------------------------------------------- */
 
-/* Wait for a child's end, a warning, or a line of the check. `other` may be -1. */
-static void await_news(const struct service *service, int other, tn_time until)
+/* Wait for a child's end, a warning, a signal, a report, or the check. */
+static void await_news(const struct service *service)
 {
+    tn_time until = service->health.due_at;
     struct signalfd_siginfo info;
     struct pollfd fds[] = {{.fd = service->wakes, .events = POLLIN},
                            {.fd = service->health.errors, .events = POLLIN},
-                           {.fd = other >= 0 ? service->signals : -1, .events = POLLIN},
-                           {.fd = other, .events = POLLIN}};
+                           {.fd = service->signals, .events = POLLIN},
+                           {.fd = service->guard.reports, .events = POLLIN}};
     tn_time left_ms = (until - tn__smaller(until, tn__clock_now())) / TN_MILLISECOND + 1;
     (void)poll(fds, sizeof(fds) / sizeof(fds[0]), (int)tn__smaller(left_ms, INT_MAX));
     while (read(service->wakes, &info, sizeof(info)) > 0) {
     }
 }
 
-/* Reap all children that have ended, since this process inherits orphans. True: others run. */
-static bool reap(struct service *service)
+/* Reap all children that have ended, since this process inherits orphans. */
+static void reap(struct service *service)
 {
     int status;
     pid_t child;
@@ -220,7 +217,6 @@ static bool reap(struct service *service)
             service->guard.pid = 0;
         }
     }
-    return child == 0;
 }
 
 static void tend_key(struct service *service)
@@ -244,7 +240,7 @@ static struct tn__guard_report await_command(struct service *service)
         if (report.kind == TN_GUARD_GONE || report.kind == TN_GUARD_DIED) {
             return report;
         }
-        (void)reap(service);
+        reap(service);
         tend_key(service);
         if ((tn__signals_has_deferred() || service->is_denied) && service->key == KEPT) {
             remove_key(service);
@@ -253,31 +249,8 @@ static struct tn__guard_report await_command(struct service *service)
                 (void)tn__guard_end(&service->guard, tn__clock_now() + STOP_NS);
             }
         }
-        await_news(service, service->guard.reports, service->health.due_at);
+        await_news(service);
     }
-}
-
-/* Workers may need a moment to follow their master. */
-static void warn_of_leftovers(struct service *service)
-{
-    struct tn__leftovers leftovers = {0};
-    tn_time until = tn__clock_now() + LEFTOVER_NS;
-    bool has_children;
-    while ((has_children = reap(service)) && tn__clock_now() < until) {
-        await_news(service, -1, until);
-    }
-    if (has_children) {
-        tn__leftovers_find(&leftovers);
-    }
-    if (leftovers.count > 0) {
-        tn__cmd_print(
-            stderr,
-            "%stenure: the command has left process %d (%s) behind, which runs on without "
-            "the key. Run the server in the foreground, and in a script by exec\n",
-            tn__journal_stderr(TN_LEVEL_WARNING), (int)leftovers.items[0].pid,
-            leftovers.items[0].name);
-    }
-    tn__leftovers_free(&leftovers);
 }
 
 static int conclude(struct service *service, struct tn__guard_report last)
@@ -324,7 +297,6 @@ static int run_command(struct service *service)
         (void)kill(service->guard.group, SIGKILL); /* a change of its user has cancelled G4 */
     }
     finish_removal(service);
-    warn_of_leftovers(service);
     return conclude(service, last);
 }
 
