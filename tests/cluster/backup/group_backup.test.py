@@ -167,6 +167,21 @@ def with_witness():
     stop([b, c])
 
 
+def opened_first_elsewhere():
+    """The members without data open the group at once, with a list that leaves c out."""
+    members = a, b, c = three()
+    a.do("restore", packed(5))
+    for member in members:
+        member.send("start")
+    for member in b, c:
+        member.send("open", 0, "a,b")
+    assert [member.answer() for member in (a, b, b, c, c)] == ["OK"] * 5
+    a.do("open", 0, "a,b")
+    suite.check("no_member_founds_a_restored_group_anew",
+                wait_for(lambda: c.ask("read", 0, 30).startswith("OK 40")), c.ask("read", 0, 30))
+    stop(members)
+
+
 def with_join():
     first, second = (f"127.0.0.1:{port}" for port in cluster.free_ports(2))
     a = Member("a", "--listen-peer", first)
@@ -505,6 +520,7 @@ def main():
     under_load(*members)
     second_cluster(members)
     with_witness()
+    opened_first_elsewhere()
     with_join()
 
 

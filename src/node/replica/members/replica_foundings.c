@@ -186,14 +186,14 @@ static bool has_begun_here(const struct tn__replica *replica,
     return group != NULL ? is_founded(group) : tn__recovery_has_begun(found);
 }
 
-bool tn__replica_name_recovered(struct tn__replica *replica, bool admits)
+static struct unnamed_groups find_recovered(const struct tn__replica *replica, bool admits)
 {
     const struct tn__replica_members *members = &replica->members;
     struct unnamed_groups unnamed = {.are_former = true};
     /* W3: the cluster log of any single node may have lost a founding. */
     bool names_all = admits && tn__replica_is_alone(replica);
     if ((members->roster.founded <= 1 && !names_all) || replica->recovery == NULL) {
-        return false;
+        return unnamed;
     }
     for (const struct tn__recovery_group *found = replica->recovery->first;
          found != NULL && unnamed.count < TN_CLUSTER_GROUPS_MAX; found = found->next) {
@@ -203,10 +203,23 @@ bool tn__replica_name_recovered(struct tn__replica *replica, bool admits)
             unnamed.keys[unnamed.count++] = found->key;
         }
     }
+    return unnamed;
+}
+
+bool tn__replica_name_recovered(struct tn__replica *replica, bool admits)
+{
+    const struct unnamed_groups unnamed = find_recovered(replica, admits);
     if (unnamed.count > 0) {
         name_groups(replica, &unnamed);
     }
     return unnamed.count > 0;
+}
+
+bool tn__replica_awaits_naming(const struct tn__replica_group *group,
+                               const struct tn_log_message *message)
+{
+    return message->kind == TN_LOG_FORWARD && group->id == group->replica->members.group &&
+           find_recovered(group->replica, false).count > 0;
 }
 
 int tn__replica_found_placed(struct tn__replica *replica, uint32_t key, const char *names,

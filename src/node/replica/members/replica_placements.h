@@ -86,6 +86,11 @@ bool tn__replica_tidy_placements(struct tn__replica *replica);
  * cluster may begin with learners. False: there is none. */
 bool tn__replica_name_recovered(struct tn__replica *replica, bool admits);
 
+/* Is this another member's proposal for the cluster log, before the restored groups are listed? It
+ * could found one of them anew, so it is dropped. Its proposer sends it again. */
+bool tn__replica_awaits_naming(const struct tn__replica_group *group,
+                               const struct tn_log_message *message);
+
 /* Returns as tn__replica_decide(), or TN_ERROR_NO_QUORUM. */
 int tn__replica_propose_placement(struct tn__replica *replica,
                                   const struct tn__placement_value *value);

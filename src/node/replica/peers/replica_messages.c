@@ -5,6 +5,7 @@
 
 #include "node/replica/apply/replica_replay.h"
 #include "node/replica/candidacy.h"
+#include "node/replica/members/replica_placements.h"
 #include "node/replica/peers/replica_delays.h"
 #include "node/replica/peers/replica_status.h"
 #include "node/replica/durable/replica_witness.h"
@@ -123,6 +124,7 @@ enum tn__frame_fault tn__replica_take_messages(struct tn__replica *replica, uint
         }
         if (group == NULL || !tn__replica_counts(group, member, message.kind) ||
             !tn__replica_admits(group, &message) || is_stale_heartbeat(group, &message) ||
+            tn__replica_awaits_naming(group, &message) ||
             !take_payloads(replica, group, message.entries_count)) {
             counters->log_messages_stray += 1;
             continue;
