@@ -578,7 +578,8 @@ static void start(struct explorer *explorer)
     explorer->machines = search_new(bytes);
     explorer->frames = search_new(sizeof(struct frame));
     explorer->states = search_new(sizeof(struct state));
-    for (options.self = 0; options.self < setting->members_count; options.self++) {
+    for (uint32_t self = 0; self < setting->members_count; self++) {
+        options.self = (uint16_t)self;
         memset(explorer->lease, 0, bytes);
         options.former_restart_wait_ns[0] = options.self + 1 == setting->silent ? 2 * START : 0;
         (void)tn_lease_init(explorer->lease, &options, 0);

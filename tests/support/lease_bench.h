@@ -1,7 +1,14 @@
 /* One lease machine, whose peers are played by the test. Its messages to itself are not delivered
- * either. Include this after cmocka.h. */
+ * either. */
 #ifndef TN_TESTS_LEASE_BENCH_H
 #define TN_TESTS_LEASE_BENCH_H
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
 
 #include <stdlib.h>
 #include <string.h>

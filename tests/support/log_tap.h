@@ -1,7 +1,14 @@
 /* A filter for log_cluster.h. It records what one member sends, and loses messages by their kind
- * and receiver. Include it after cmocka.h. */
+ * and receiver. */
 #ifndef TN_TESTS_LOG_TAP_H
 #define TN_TESTS_LOG_TAP_H
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
 
 #include "support/log_cluster.h"
 

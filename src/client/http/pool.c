@@ -63,7 +63,11 @@ struct tn__pool_endpoint *tn__pool_find(struct tn__pool *pool, const struct tn__
                              (*link)->speaks_http2 != http->speaks_http2)) {
         link = &(*link)->next;
     }
-    if (*link == NULL && (*link = calloc(1, sizeof(**link))) != NULL) {
+    if (*link != NULL) {
+        return *link;
+    }
+    *link = calloc(1, sizeof(**link));
+    if (*link != NULL) {
         memcpy((*link)->text, http->endpoint, sizeof(http->endpoint));
         (*link)->speaks_http2 = http->speaks_http2;
     }

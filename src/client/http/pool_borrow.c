@@ -412,7 +412,11 @@ static int wait_for_connection(struct borrower *borrower, tn_time now)
         int error = TN_OK;
         if (!has_parked) {
             take_ready(borrower);
-            if (borrower->result != NULL || (error = plan(borrower, now)) != TN_OK) {
+            if (borrower->result != NULL) {
+                return TN_OK;
+            }
+            error = plan(borrower, now);
+            if (error != TN_OK) {
                 return error;
             }
         }

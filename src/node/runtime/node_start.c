@@ -412,8 +412,11 @@ static int start_diskless(const struct host *host, struct tn__text *why)
 {
     uint64_t random = 0;
     int error = apply_options(host, host->options, why);
-    if (error == TN_OK && (error = tn__entropy_draw(&random, sizeof(random))) != TN_OK) {
-        tn__text_add(why, "the operating system gives no randomness");
+    if (error == TN_OK) {
+        error = tn__entropy_draw(&random, sizeof(random));
+        if (error != TN_OK) {
+            tn__text_add(why, "the operating system gives no randomness");
+        }
     }
     host->node->config.lease.restart_word = tn__node_file_diskless_restart_word(random);
     return error;

@@ -188,9 +188,12 @@ static void continue_replacement(struct tn__calm_operator *op, uint32_t endpoint
     } else if (op->change == CHANGE_WIPES && !tn__world_is_up(op->world, process)) {
         tn__operator_destroy(op->faults, process);
         op->change = CHANGE_REJOINS;
-    } else if (op->change == CHANGE_REJOINS && (process = admit(op, endpoint)) != TN_WORLD_NONE) {
-        op->change = CHANGE_AWAITS_READY;
-        op->awaited = tn__member_bit(process);
+    } else if (op->change == CHANGE_REJOINS) {
+        process = admit(op, endpoint);
+        if (process != TN_WORLD_NONE) {
+            op->change = CHANGE_AWAITS_READY;
+            op->awaited = tn__member_bit(process);
+        }
     }
 }
 

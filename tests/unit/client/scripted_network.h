@@ -207,7 +207,9 @@ __attribute__((format(printf, 2, 3))) static inline void queue_output(struct pee
     va_start(arguments, format);
     size_t bytes = (size_t)vasprintf(&text, format, arguments);
     va_end(arguments);
-    peer->output = realloc(peer->output, peer->output_end + bytes + 1);
+    char *output = realloc(peer->output, peer->output_end + bytes + 1);
+    assert_non_null(output);
+    peer->output = output;
     memcpy(peer->output + peer->output_end, text, bytes);
     peer->output_end += bytes;
     free(text);
@@ -295,7 +297,9 @@ static inline void serve_peer(struct peer *peer)
     enum { PART = 65536 };
     ssize_t count = 1;
     while (count > 0 && simulated_now >= peer->read_at) {
-        peer->input = realloc(peer->input, peer->input_bytes + PART + 1);
+        char *input = realloc(peer->input, peer->input_bytes + PART + 1);
+        assert_non_null(input);
+        peer->input = input;
         count = transfer(peer, peer->input + peer->input_bytes, PART, false);
         peer->input_bytes += count > 0 ? (size_t)count : 0;
         peer->read_at = count == PART ? simulated_now + network.read_pause_ns : 0;

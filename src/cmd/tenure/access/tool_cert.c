@@ -369,7 +369,8 @@ int tn__tool_cert(struct tn__tool *tool)
                              ". Run this as root on a member that tenure setup has prepared, or "
                              "give --cluster-key-file");
     }
-    if (wants_secret && (client.secret = json_object()) == NULL) {
+    client.secret = wants_secret ? json_object() : NULL;
+    if (wants_secret && client.secret == NULL) {
         return tn__tool_fail(tool, TN_CMD_FAILED, "failed", "out of memory");
     }
     char why[TN_HTTP_WHY_BYTES];

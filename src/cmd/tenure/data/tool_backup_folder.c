@@ -471,8 +471,11 @@ static int create_unfinished(struct tn__folder *folder)
     if (left >= 0) {
         close(left);
     }
-    if (reason == 0 && (mkdir(path, S_IRWXU) != 0 || (folder->lock = lock_folder(path)) < 0)) {
+    if (reason == 0 && mkdir(path, S_IRWXU) != 0) {
         reason = errno;
+    } else if (reason == 0) {
+        folder->lock = lock_folder(path);
+        reason = folder->lock < 0 ? errno : 0;
     }
     return reason == 0 ? TN_CMD_DONE : fail_to_prepare(folder, path, reason);
 }

@@ -65,8 +65,10 @@ static bool add_event(struct tn__etcd_encoded *encoded, struct tn__etcd_encoding
 bool tn__etcd_encoded_event(struct tn__etcd_encoded *encoded, const struct tn__etcd_event *event,
                             tn__etcd_encode *encode, struct tn__span *bytes)
 {
-    if (encoded->table == NULL &&
-        (encoded->table = calloc(TABLE_PLACES, sizeof(encoded->table[0]))) == NULL) {
+    if (encoded->table == NULL) {
+        encoded->table = calloc(TABLE_PLACES, sizeof(encoded->table[0]));
+    }
+    if (encoded->table == NULL) {
         return false;
     }
     uint64_t place = (uintptr_t)event->kv->value.at * 0x9e3779b97f4a7c15U >> (64 - TABLE_BITS);
