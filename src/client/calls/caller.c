@@ -193,11 +193,6 @@ int tn__call_exchange(struct tn__http *node, const struct tn__call_request *requ
         return result;
     }
     answer->status = got.status;
-    if (request->pairs != NULL && got.status == 200 &&
-        tn__pairs_begin(request->pairs, got.body, got.body_bytes)) {
-        answer->json = json_object();
-        return TN_OK;
-    }
     return streams ? TN_OK : tn__call_decode(node, request->path, &got, answer);
 }
 

@@ -23,7 +23,6 @@
 #define TN_CLIENT_CALLER_H
 
 #include "client/calls/fields.h"
-#include "client/calls/pairs.h"
 #include "client/calls/verdict.h"
 #include "client/http/pool.h"
 
@@ -155,9 +154,6 @@ struct tn__call_request {
     /* May change the verdict of an answer that has an HTTP status. NULL: it stays. */
     enum tn__answer_verdict (*judge)(const struct tn__call_answer *answer,
                                      enum tn__answer_verdict verdict);
-    /* If `pairs` accepts the answer, the caller frees pairs->body, and the answer's JSON is an
-     * empty object. May be NULL. */
-    struct tn__pairs *pairs;
     /* Not NULL: this function sends several requests to the endpoint in place of `path`. It ends
      * as tn__call_endpoint() does, with the first failure or with an answer of its own. */
     int (*perform)(const void *context, struct tn__http *node, tn_time deadline,

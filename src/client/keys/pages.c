@@ -26,7 +26,8 @@ json_int_t tn__page_next_limit(const struct tn__page *page, const json_t *answer
         bytes += strlen(tn__json_text(pair, "key", "")) + strlen(tn__json_text(pair, "value", ""));
     }
     json_int_t fitting = page->limit * PAGE_BYTES / (json_int_t)bytes;
-    json_int_t limit = fitting < 4 * page->limit ? fitting : 4 * page->limit;
+    json_int_t most = 4 * page->limit > TN_PAGE_PAIRS_FIRST ? 4 * page->limit : TN_PAGE_PAIRS_FIRST;
+    json_int_t limit = fitting < most ? fitting : most;
     return limit < 1 ? 1 : limit > PAGE_PAIRS_MAX ? PAGE_PAIRS_MAX : limit;
 }
 

@@ -71,6 +71,7 @@ struct tn__tool {
     struct tn__flags options;
     const char *name; /* of the lock that the command is about; NULL: of none, or of all */
     bool json;
+    bool has_open_line;         /* of JSON: an error's object needs a new one */
     bool has_no_timeout_status; /* status 1 takes the place of TN_TOOL_TIMEOUT */
     struct tn__caller caller;
     struct tn__write_client writer;

@@ -21,6 +21,7 @@ import sys
 import tempfile
 import termios
 import threading
+import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "house"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
@@ -41,6 +42,11 @@ class Store:
 
     def run(self, *words, typed=""):
         return run([TENURE, *words, "--endpoints", self.endpoints], typed=typed)
+
+    def ask(self, path, body):
+        url = f"http://{self.endpoints.split('//')[-1]}{path}"
+        with urllib.request.urlopen(url, json.dumps(body).encode(), cluster.PATIENCE) as answer:
+            return json.load(answer)
 
     def expect(self, name, words, status, out="", err="", typed=""):
         """Output must be equal, complaints must hold the text."""
@@ -66,6 +72,46 @@ def keys(store):
                  err="give an earlier --rev")
     store.expect("del_prints_the_number", ["del", "/", "--prefix"], 0, out="2\n")
     store.expect("del_of_nothing", ["del", "/a"], 0, out="0\n")
+
+
+def export_during(store, commands, *flags):
+    """The commands run while the export waits for its reader, with pages still to be read."""
+    export = subprocess.Popen([TENURE, "get", "/e/", "--prefix", "--endpoints", store.endpoints,
+                               *flags], stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0,
+                              env=cluster.environment())
+    first = export.stdout.read(1)
+    for words in commands:
+        assert store.run(*words.split())[0] == 0
+    out, err = export.communicate(timeout=cluster.PATIENCE)
+    return export.returncode, (first + out).decode(), err.decode()
+
+
+def exports(store):
+    value = "v" * 4000
+    for first in range(0, 600, 100):
+        puts = [{"request_put": {"key": base64.b64encode(b"/e/%03d" % i).decode(),
+                                 "value": base64.b64encode(value.encode()).decode()}}
+                for i in range(first, first + 100)]
+        store.ask("/v3/kv/txn", {"success": puts})
+    for limit in 0, 1, 150, 600:
+        whole = store.ask("/v3/kv/range", {"key": "L2Uv", "range_end": "L2Uw", "limit": limit})
+        got = json.loads(store.run("get", "/e/", "--prefix", "--json", "--limit", str(limit))[1])
+        suite.check(f"{store.name}: pages_are_one_answer_with_limit_{limit}",
+                    got == whole and got["count"] == "600", got.keys())
+    got = json.loads(store.run("get", "/none/", "--prefix", "--json")[1])
+    suite.check(f"{store.name}: an_empty_range_is_a_header", list(got) == ["header"], got)
+
+    status, out, err = export_during(store, ["del /e/599"])
+    suite.check(f"{store.name}: an_export_has_one_revision",
+                (status, out) == (0, "".join(f"/e/{i:03}\t{value}\n" for i in range(600))), err)
+    status, out, err = export_during(store, ["put /e/599 1", "compact"])
+    suite.check(f"{store.name}: a_failed_export_is_marked",
+                status == 1 and out.endswith("v\n<incomplete>\n") and "incomplete" in err, err)
+    status, out, err = export_during(store, ["put /e/599 2", "compact"], "--json")
+    pairs, error = out.splitlines()
+    suite.check(f"{store.name}: failed_json_has_no_end",
+                status == json.loads(error)["status"] == 1 and "]" not in pairs, err)
+    store.run("del", "/e/", "--prefix")
 
 
 def binary_values(store):
@@ -422,7 +468,7 @@ def main():
     for store in stores:
         store.run("del", "", "--prefix", "--yes")
         for test in (keys, binary_values, transactions, leases, watches, locks, members, measures,
-                     broken_connections, compaction, users):
+                     broken_connections, exports, compaction, users):
             test(store)
     fail_over()
     keep_alive_over_tls()

@@ -95,6 +95,7 @@ int tn__tool_end(const struct tn__tool *tool, int status, const char *error, con
         if (details != NULL) {
             json_object_update_missing(object, details);
         }
+        fputs(tool->has_open_line ? "\n" : "", stdout);
         tn__tool_print(object);
     }
     json_decref(details);

@@ -161,14 +161,6 @@ int tn__tool_ask(struct tn__tool *tool, const char *path, json_t *body,
     return request_store(tool, &request, answer);
 }
 
-int tn__tool_ask_pairs(struct tn__tool *tool, json_t *body, struct tn__call_answer *answer,
-                       struct tn__pairs *pairs)
-{
-    const struct tn__call_request request = {
-        .method = "POST", .path = "/v3/kv/range", .body = body, .pairs = pairs};
-    return request_store(tool, &request, answer);
-}
-
 /* Has this branch of a transaction only ranges? */
 static bool only_reads(const json_t *operations)
 {

@@ -19,10 +19,6 @@
 int tn__tool_ask(struct tn__tool *tool, const char *path, json_t *body,
                  struct tn__call_answer *answer);
 
-/* The same for a range that may be long: see `pairs` in caller.h. */
-int tn__tool_ask_pairs(struct tn__tool *tool, json_t *body, struct tn__call_answer *answer,
-                       struct tn__pairs *pairs);
-
 /* Change something, at most once. As tn__tool_ask(). */
 int tn__tool_change(struct tn__tool *tool, const char *path, json_t *body,
                     struct tn__call_answer *answer);

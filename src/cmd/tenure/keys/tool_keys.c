@@ -5,6 +5,8 @@
 #include <unistd.h>
 
 #include "cmd/tenure/keys/tool_guarded.h"
+#include "cmd/tenure/keys/tool_walk.h"
+#include "common/json/json_dump.h"
 
 /* Scripts get the bytes of the value and nothing else. On a terminal the value is shown without the
  * characters that command it, and ends its line. */
@@ -28,21 +30,58 @@ static int print_value(const struct tn__tool *tool, const json_t *pair)
     return TN_CMD_DONE;
 }
 
-/* The lines of tn__tool_print_pair(). */
-static void print_pairs(struct tn__pairs *pairs, bool with_values)
+static int print_json(const struct tn__tool *tool, const char *before, json_t *object)
+{
+    char *text = tn__json_dump(object, JSON_ENSURE_ASCII);
+    if (text == NULL) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
+    }
+    fputs(before, stdout);
+    fputs(text, stdout);
+    free(text);
+    return TN_CMD_DONE;
+}
+
+/* Print the walk's pairs from the current one on. With --json, they are the array "kvs". */
+static int print_pairs(struct tn__walk *walk, int64_t limit, bool with_values)
+{
+    int status = TN_CMD_DONE;
+    for (int64_t i = 0; status == TN_CMD_DONE && walk->pair != NULL && i < limit; i++) {
+        if (walk->tool->json) {
+            status = print_json(walk->tool, i == 0 ? ",\"kvs\":[" : ",", walk->pair);
+        } else {
+            tn__tool_print_pair(walk->pair, with_values);
+        }
+        status = status == TN_CMD_DONE && i + 1 < limit ? tn__walk_next(walk) : status;
+    }
+    return status;
+}
+
+/* With --json, the output is the one answer that has all pairs. After a failure it lacks its end. */
+static int print_range(struct tn__walk *walk, bool with_values)
 {
     static char buffer[1 << 16];
-    struct tn__span key;
-    struct tn__span value;
+    struct tn__tool *tool = walk->tool;
+    int64_t limit = (int64_t)tn__flag_number(&tool->options, "limit");
+    limit = limit != 0 ? limit : INT64_MAX;
+    bool is_empty = walk->pair == NULL;
     (void)setvbuf(stdout, buffer, _IOFBF, sizeof(buffer)); /* without it, only slower */
-    while (tn__pairs_next(pairs, &key, &value)) {
-        tn__cmd_write_visible(stdout, key.at, key.count);
-        if (with_values) {
-            putchar('\t');
-            tn__cmd_write_visible(stdout, value.at, value.count);
-        }
-        putchar('\n');
+    int status = tool->json
+                     ? print_json(tool, "{\"header\":", json_object_get(walk->answer, "header"))
+                     : TN_CMD_DONE;
+    tool->has_open_line = true;
+    status = status == TN_CMD_DONE ? print_pairs(walk, limit, with_values) : status;
+    tool->has_open_line = false;
+    if (status != TN_CMD_DONE) {
+        fputs(tool->json ? "" : "<incomplete>\n", stdout);
+        tn__cmd_print(stderr, "tenure: the output is incomplete: run the command again\n");
+    } else if (tool->json && is_empty) {
+        puts("}");
+    } else if (tool->json) {
+        printf("],%s\"count\":\"%lld\"}\n", limit < walk->count ? "\"more\":true," : "",
+               (long long)walk->count);
     }
+    return status;
 }
 
 int tn__tool_get(struct tn__tool *tool)
@@ -51,44 +90,33 @@ int tn__tool_get(struct tn__tool *tool)
     const char *key = options->arguments[0];
     bool prefix = tn__flag_switch(options, "prefix");
     bool keys_only = tn__flag_switch(options, "keys-only");
-    struct tn__call_answer answer;
-    json_t *request = tn__json_range(key, strlen(key), prefix);
-    json_object_set_new(request, "revision",
-                        json_integer((json_int_t)tn__flag_number(options, "rev")));
-    json_object_set_new(request, "limit",
-                        json_integer((json_int_t)tn__flag_number(options, "limit")));
-    json_object_set_new(request, "keys_only", json_boolean(keys_only));
-    json_object_set_new(request, "serializable",
+    struct tn__walk walk = {.tool = tool,
+                            .range = tn__json_range(key, strlen(key), prefix),
+                            .revision = (int64_t)tn__flag_number(options, "rev")};
+    if (walk.range == NULL) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
+    }
+    json_object_set_new(walk.range, "keys_only", json_boolean(keys_only));
+    json_object_set_new(walk.range, "serializable",
                         json_boolean(tn__flag_switch(options, "serializable")));
-    struct tn__pairs list = {0};
-    int status = tn__tool_ask_pairs(tool, request, &answer, prefix && !tool->json ? &list : NULL);
-    if (status != TN_CMD_DONE) {
-        return status;
-    }
-    if (list.body != NULL) {
-        print_pairs(&list, !keys_only);
-        free(list.body);
-    }
-    const json_t *pairs = json_object_get(answer.json, "kvs");
-    const json_t *pair;
-    size_t i;
-    if (!prefix && json_array_size(pairs) == 0) {
-        status = TN_TOOL_NOT_SO;
-        tn__cmd_print(stderr, "tenure: there is no key \"%s\"\n", key);
-    }
-    if (tool->json) {
-        tn__tool_print(answer.json);
-        return status;
-    }
-    json_array_foreach(pairs, i, pair)
-    {
-        if (prefix || keys_only) {
-            tn__tool_print_pair(pair, !keys_only);
-        } else {
-            status = print_value(tool, pair);
+    int status = tn__walk_next(&walk);
+    if (status == TN_CMD_DONE && prefix) {
+        status = print_range(&walk, !keys_only);
+    } else if (status == TN_CMD_DONE) {
+        if (walk.pair == NULL) {
+            status = TN_TOOL_NOT_SO;
+            tn__cmd_print(stderr, "tenure: there is no key \"%s\"\n", key);
+        }
+        if (tool->json) {
+            tn__tool_print(json_incref(walk.answer));
+        } else if (walk.pair != NULL && keys_only) {
+            tn__tool_print_pair(walk.pair, false);
+        } else if (walk.pair != NULL) {
+            status = print_value(tool, walk.pair);
         }
     }
-    json_decref(answer.json);
+    tn__walk_end(&walk);
+    json_decref(walk.range);
     return status;
 }
 

@@ -19,9 +19,10 @@ void tn__walk_end(struct tn__walk *walk)
 static int fetch(struct tn__walk *walk)
 {
     struct tn__call_answer answer;
+    /* A page of one pair is read in a round, which finds an endpoint that serves. */
     struct tn__page page = {.range = walk->range,
                             .revision = walk->revision,
-                            .limit = walk->limit != 0 ? walk->limit : TN_PAGE_PAIRS_FIRST,
+                            .limit = walk->limit != 0 ? walk->limit : 1,
                             .after = walk->key};
     json_decref(walk->answer);
     walk->answer = NULL;

@@ -4,7 +4,6 @@
 
 #include "client/calls/causes.h"
 #include "client/calls/fields.h"
-#include "client/calls/pairs.h"
 #include "client/http/client_wait.h"
 #include "client/http/pool.h"
 #include "unit/client/scripted_caller.h"
@@ -179,10 +178,9 @@ static void a_request_may_change_the_verdict_of_an_answer(void **state)
     assert_true(SEND(.judge = judge_final));
 }
 
-static void only_a_successful_answer_is_a_stream_or_read_in_place(void **state)
+static void only_a_successful_answer_is_a_stream(void **state)
 {
     (void)state;
-    struct tn__pairs pairs = {0};
     char line[8];
     open_caller("a");
     SERVE("a GET /r text", "STREAM one\n");
@@ -191,16 +189,6 @@ static void only_a_successful_answer_is_a_stream_or_read_in_place(void **state)
     SERVE("a GET /r {'b':1}", DENIED);
     assert_true(SEND(.body = parse("{'b':1}"), .is_stream = true));
     assert_matches(message, "*denied");
-    SERVE("a GET /r", "403 {'header':{},'code':7,'message':'m'}");
-    SERVE("a GET /r", "200 {'message':'other form'}");
-    for (int i = 0; i < 2; i++) {
-        assert_true(SEND(.pairs = &pairs));
-        assert_true(pairs.body == NULL && message[0] != '\0');
-    }
-    SERVE("a GET /r", "200 {'header':{},'message':'m'}");
-    assert_true(SEND(.pairs = &pairs));
-    assert_true(pairs.body != NULL && message[0] == '\0' && answer.status == 200);
-    free(pairs.body);
 }
 
 /* ---- Writes ---------------------------------------------------------------------------------- */
@@ -573,7 +561,7 @@ int main(void)
         WITH_CALLER(a_server_with_too_many_requests_keeps_the_idle_connections),
         WITH_CALLER(a_single_endpoint_gets_a_second_round_if_it_may_lead_to_another_member),
         WITH_CALLER(a_request_may_change_the_verdict_of_an_answer),
-        WITH_CALLER(only_a_successful_answer_is_a_stream_or_read_in_place),
+        WITH_CALLER(only_a_successful_answer_is_a_stream),
         WITH_CALLER(a_write_goes_on_only_while_it_has_had_no_effect),
         WITH_CALLER(a_write_is_not_sent_to_an_endpoint_that_fails_its_probe),
         WITH_CALLER(a_write_that_is_sent_gets_more_than_its_share),
