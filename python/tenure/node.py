@@ -19,7 +19,6 @@ from __future__ import annotations
 
 import asyncio
 import atexit
-import concurrent.futures
 import contextlib
 import ctypes
 import functools
@@ -43,9 +42,10 @@ from ._claims import _Claim, _running
 from ._errors import Error, LockTaken, _check_seconds, _refuse_deferred
 from ._holding import Holding
 from ._library import load_current
+from ._tasks import _Tasks
 from ._threads import (_GIVE_UP_SECONDS, _WAIT_MAX, _Latch, _OfProcess, _Thread, _ended, _exiting,
                        now, _per_process)
-from ._waiting import _Waiter
+from ._waiting import _run, _Waiter
 
 __all__ = ["Comparison", "Group", "GroupMembers", "Leadership", "Member", "Node", "NodeLock",
            "Obstacle", "RolledBack", "backup_from_files", "restore_backups"]
@@ -60,6 +60,7 @@ _INVALID = -1
 _BUSY = -3
 _CLOSED = -4
 _TIMEOUT = -5
+_CANCELLED = -6
 _NOT_FOUND = -9
 _FULL = -10
 _NO_QUORUM = -12
@@ -76,9 +77,6 @@ _ROLES = {1: "follower", 2: "learner", 3: "voter"}
 
 # The once-only ids that this module chooses. A member's id and a number fill their lower 32 bits.
 _OWN_IDS = 0x7465_6E75 << 32
-
-# So many calls of one group wait at once for the tasks of asyncio. Further ones queue.
-_ASYNC_THREADS = 64
 
 # When the wait for a lock is over and no owner is known, the members get so long for their vote.
 _VOTE_SECONDS = 2.0
@@ -132,6 +130,7 @@ _ProposeOptions = _struct("tn_propose_options", machine=_u32, register_client=_u
 _ProposalResult = _struct("tn_proposal_result", error=_int, repeated=_u32, slot=_u64,
                           bytes=_pointer, bytes_count=_size, cause=_int, reserved=_u32,
                           why=ctypes.c_char * 256)
+_ON_RESULT = ctypes.CFUNCTYPE(None, _pointer, _pointer)
 _Member = _struct("tn_member", id=_u16, role=_u16, connected=_u8, may_stop=_u8, leaving=_u8,
                   reserved=_u8, name=ctypes.c_char * 64, address=ctypes.c_char * 262)
 _Members = _struct("tn_members", cluster_id=_u8 * 16, version=_u32, count=_u32, list=_Member * 15,
@@ -225,6 +224,11 @@ _FUNCTIONS = {
     "tn_group_hand_over": (_int, _pointer, _text),
     "tn_group_propose_wait_sized": (_int, _pointer, _text, _size, _pointer, _pointer, _size,
                                     _pointer),
+    "tn_group_propose_sized": (_int, _pointer, _text, _size, _pointer, _ON_RESULT, _pointer,
+                               _pointer),
+    "tn_proposal_cancel": (None, _pointer),
+    "tn_proposal_free": (None, _pointer),
+    "tn_group_current": (ctypes.c_bool, _pointer),
     "tn_group_read_wait_sized": (_int, _pointer, _int, _u64, _pointer),
     "tn_group_checkpoint_why": (_int, _pointer, _u64, _pointer, _size),
     "tn_group_compare": (_int, _pointer),
@@ -239,12 +243,18 @@ _FUNCTIONS = {
     "tn_files_add": (_int, _pointer, _text, _text),
 }
 
+# These never wait, so they keep the GIL. Otherwise threads would switch for each value of a burst.
+_BRIEF_FUNCTIONS = ("tn_group_propose_sized", "tn_proposal_free", "tn_group_current",
+                    "tn_execution_reply")
+
 
 @functools.lru_cache(maxsize=None)
 def _library():
     library = load_current("libtenure.so.0")
     sizes = (_Size * (len(_SIZES) + 1))(*_SIZES.values())
     for name, (result, *arguments) in _FUNCTIONS.items():
+        if name in _BRIEF_FUNCTIONS:
+            setattr(library, name, ctypes.PYFUNCTYPE(result)((name, library)))
         function = getattr(library, name)
         function.restype, function.argtypes = result, arguments
         if name.endswith("_sized"):  # as the headers' inline functions do
@@ -800,6 +810,9 @@ class Node:
     def _is_executing(self) -> bool:
         return getattr(_executing, "node", None) is self
 
+    def _is_running(self) -> bool:
+        return not (self._is_stopping or self._handle.closed.is_set)
+
     def _has_majority(self) -> bool:
         voters = [one.connected for one in self.members() if one.role == "voter"]
         return 2 * sum(voters) > len(voters)
@@ -1027,7 +1040,7 @@ _LATE_CHECKPOINT = (b"the time limit passed, but the checkpoint goes on. Give it
 
 
 class _Proposal:
-    """One call of Group.propose() or register_client()."""
+    """One call of Group.propose(), propose_async() or register_client()."""
     _contexts = itertools.count(1)
 
     def __init__(self, value: bytes, timeout: float | None, **options: int) -> None:
@@ -1035,6 +1048,8 @@ class _Proposal:
         self.until = now() + _seconds(timeout)
         self.options = _ProposeOptions(context=next(self._contexts), **options)
         self.result = _ProposalResult()  # of the last try
+        self.reply = b""  # likewise
+        self.tasks: _Tasks | None = None  # of the task that proposes. None: a thread does
         self.refusal: BaseException | None = None  # what prepare_value() has raised for this value
         self.bad_result: str | None = None  # why the result of execute() can't be returned
 
@@ -1044,6 +1059,12 @@ class _Proposal:
         if execution.client:
             return (execution.client, execution.sequence) == (options.client, options.sequence)
         return bool(execution.context == options.context)
+
+    def checked_reply(self) -> bytes:
+        if self.bad_result or self.result.repeated == _RESULT_LOST:
+            fault = self.bad_result or "its result was lost"
+            raise Error("bad_result", f"the value was executed, but {fault}")
+        return self.reply
 
     def raise_details(self, error: int, adapter: _Adapter) -> None:
         """Raise the error if more than its code is known."""
@@ -1355,6 +1376,9 @@ def _machine_struct(machine: Any, adapter_of: Callable[[Any], _Adapter]) -> Any:
     """The struct for machines of this kind. adapter_of(data) finds the one that a call is for."""
     def forward(name: str, data: Any, *arguments: Any) -> Any:
         """Opening and closing a group call the machine on the program's own thread."""
+        if not hasattr(_executing, "node"):
+            # Keep Python's state of this thread. ctypes would make and free it for each call.
+            ctypes.pythonapi.PyGILState_Ensure()
         adapter, former = adapter_of(data), getattr(_executing, "node", None)
         _executing.node = adapter.node
         try:
@@ -1389,6 +1413,28 @@ class _Session:
         self.is_registered = False
 
 
+class _Try:
+    """A value that a task has given to the library, which reports the result by a callback.
+
+    The node's loop makes the callback of a proposal whose time is over. If it waited for the GIL
+    then, it would renew no lease. So the library gets no time limit, and the task cancels."""
+
+    def __init__(self, tasks: _Tasks, until: float) -> None:
+        self.tasks = tasks
+        self.until = until
+        self.pointer = _pointer()  # the struct tn_proposal, if the library has accepted the value
+        self.ended = tasks.loop.create_future()
+        self.outcome: tuple[Any, bytes] | None = None  # the result and the machine's reply
+
+    def end(self, address: int) -> None:
+        """On a thread of the library. This stores `outcome`, then reads `ended`. A task that
+        replaces `ended` reads `outcome` afterwards."""
+        result = _ProposalResult.from_buffer_copy(_ProposalResult.from_address(address))
+        count = result.bytes_count
+        self.outcome = result, ctypes.string_at(result.bytes, count) if count else b""
+        self.tasks.wake(self.ended)
+
+
 class _Proposer:
     """Proposes a value with a once-only id until its outcome is known.
 
@@ -1398,6 +1444,8 @@ class _Proposer:
 
     Requests are numbered from the slot of an empty value that this opening has proposed. So their
     numbers lie above those of all earlier openings.
+
+    Threads and tasks share the coroutines. For a thread they block, and are never suspended.
     """
     _NUMBERS_PER_SLOT = 1 << 20
 
@@ -1408,54 +1456,130 @@ class _Proposer:
         self._numbers = itertools.count()  # of sessions
         self._sequences: Iterator[int] = iter(())
         self._last = 0  # of `_sequences`
-        self._mutex = threading.Lock()
+        self._mutex = threading.Lock()  # for a change of these two
+        self._member_id = 0
+        self._tries: dict[int, _Try] = {}  # by id(), until their callback
+        self._on_result = _ON_RESULT(lambda key, result: self._tries.pop(key).end(result))
 
-    def propose(self, proposal: _Proposal, reply: Any) -> int:
+    async def propose(self, proposal: _Proposal) -> int:
         """Returns the library's error."""
         if proposal.options.client or proposal.options.register_client:
-            return self._repeat(None, proposal, reply)
+            return await self._repeat(None, proposal)
         try:
             session = self._idle.pop()
         except IndexError:
-            own = [one.id for one in self._node.members() if one.name == self._node._name]
-            if not own:
-                raise Error(*_REMOVED) from None
-            session = _Session(_OWN_IDS | own[0] << 16 | next(self._numbers))
+            session = _Session(_OWN_IDS | self._own_id() << 16 | next(self._numbers))
         try:
-            return self._repeat(session, proposal, reply)
+            return await self._repeat(session, proposal)
         finally:
             self._idle.append(session)
 
-    def _call(self, proposal: _Proposal, reply: Any, options: Any = None) -> int:
+    def drain(self) -> None:
+        """Wait until each value of a task has its result, or its time is over. This needs no event
+        loop, so a task may close the group."""
+        while any(now() < one.until for one in list(self._tries.values())):
+            time.sleep(0.002)
+
+    def _own_id(self) -> int:
+        if not self._member_id:
+            own = [one.id for one in self._node.members() if one.name == self._node._name]
+            if not own:
+                raise Error(*_REMOVED) from None
+            self._member_id = own[0]
+        return self._member_id
+
+    async def _call(self, proposal: _Proposal, options: Any = None) -> int:
         """Propose the value. With `options`, propose an empty one within the proposal's time."""
         value, options = (proposal.value, proposal.options) if options is None else (b"", options)
-        if now() >= proposal.until:
+        if (left := proposal.until - now()) <= 0:
             return _TIMEOUT
-        options.timeout_ns = _nanoseconds(proposal.until - now())
-        error: int = _library().tn_group_propose_wait(
-            self._handle.pointer, value, len(value), ctypes.byref(options), reply,
-            0 if reply is None else len(reply), ctypes.byref(proposal.result))
+        if proposal.tasks is None:
+            options.timeout_ns = _nanoseconds(left)
+            error = self._try_in_thread(proposal, value, options)
+        else:
+            options.timeout_ns = _NO_BOUND
+            error = await self._try_in_task(proposal, value, options, proposal.until)
+            if error == _CANCELLED:  # only a value that expires gets a cause, so propose one
+                error = await self._try_in_task(proposal, b"", _ProposeOptions(timeout_ns=1),
+                                                now() + _GIVE_UP_SECONDS)
+                error = _NO_QUORUM if error == _NO_QUORUM else _TIMEOUT
         return _TIMEOUT if proposal.result.cause == _TIMEOUT else error
 
-    def _repeat(self, session: _Session | None, proposal: _Proposal, reply: Any) -> int:
+    def _try_in_thread(self, proposal: _Proposal, value: bytes, options: Any) -> int:
+        pages = mmap.mmap(-1, _RESULT_BYTES_MAX, mmap.MAP_PRIVATE)  # only those in use cost time
+        reply = (ctypes.c_char * _RESULT_BYTES_MAX).from_buffer(pages)
+        error: int = _library().tn_group_propose_wait(
+            self._handle.pointer, value, len(value), ctypes.byref(options), reply, len(reply),
+            ctypes.byref(proposal.result))
+        proposal.reply = pages[:proposal.result.bytes_count]
+        return error
+
+    async def _try_in_task(self, proposal: _Proposal, value: bytes, options: Any,
+                           until: float) -> int:
+        one = _Try(proposal.tasks, until)
+        try:
+            try:
+                error = self._handle.call(self._begin, one, value, options)
+            except Error:  # the group is closed. An earlier try may still have been executed
+                error = _CLOSED
+            if error != 0:
+                proposal.result = _ProposalResult(error)
+                return error
+            await one.tasks.wait(one.ended, until)
+            if one.outcome is None:
+                self._cancel(one)
+                one.ended = one.tasks.loop.create_future()
+                if one.outcome is None:  # a running execute() delays the callback
+                    await one.tasks.wait(one.ended, now() + _GIVE_UP_SECONDS)
+            proposal.result, proposal.reply = one.outcome or (_ProposalResult(_UNKNOWN), b"")
+            return proposal.result.error
+        finally:
+            if one.outcome is None:
+                self._cancel(one)
+            _library().tn_proposal_free(one.pointer)
+
+    def _begin(self, group: Any, one: _Try, value: bytes, options: Any) -> int:
+        try:
+            self._tries[id(one)] = one
+            return _library().tn_group_propose(group, value, len(value), ctypes.byref(options),
+                                               self._on_result, id(one), ctypes.byref(one.pointer))
+        finally:
+            if not one.pointer:  # no callback will come
+                self._tries.pop(id(one), None)
+
+    def _cancel(self, one: _Try) -> None:
+        """This needs only the node, because a group that is closing still has its proposals."""
+        with contextlib.suppress(Error):  # the node is closed, which ends all proposals
+            self._node._handle.call(lambda _node: _library().tn_proposal_cancel(one.pointer))
+
+    async def _pause(self, proposal: _Proposal) -> None:
+        if proposal.tasks is None:
+            self._handle.closed.wait(0.01)
+        else:
+            await self._handle.closed.wait_async(0.01)
+
+    async def _repeat(self, session: _Session | None, proposal: _Proposal) -> int:
         """Without a session, the caller has given the id, or registers one."""
         options, may_be_executed = proposal.options, False
         while True:
-            error = self._number(proposal) if session and not options.sequence else 0
+            error = await self._number(proposal) if session and not options.sequence else 0
             if error == 0:
                 options.client = session.id if session else options.client
-                error = self._call(proposal, reply)
+                error = await self._call(proposal)
                 may_be_executed |= error == _UNKNOWN and not options.register_client
                 if error == 0 or error == _NOT_LEADER:  # no earlier try was executed either
                     return error
             # A registered id may have been removed after the value was executed.
             if session and error == _EVICTED and not (may_be_executed and session.is_registered):
-                error = self._introduce(session, proposal)
+                error = await self._introduce(session, proposal)
             if session and error == _FULL:  # other programs have chosen all ids that are kept
                 options.client = options.sequence = 0
-                return self._call(proposal, reply)
-            if error not in (0, _UNKNOWN, _NO_QUORUM, _BUSY) or \
-                    self._handle.closed.wait(0.01 if error else 0) or now() >= proposal.until:
+                return await self._call(proposal)
+            if error in (_UNKNOWN, _NO_QUORUM, _BUSY):
+                await self._pause(proposal)
+            elif error != 0:
+                break
+            if self._handle.closed.is_set or now() >= proposal.until:
                 break
         if may_be_executed:
             return _UNKNOWN
@@ -1465,35 +1589,41 @@ class _Proposer:
             return _CLOSED
         return _TIMEOUT if self._node._has_majority() else _NO_QUORUM
 
-    def _number(self, proposal: _Proposal) -> int:
+    async def _number(self, proposal: _Proposal) -> int:
         """Sets the request's number."""
-        options, result = proposal.options, proposal.result
-        with self._mutex:
-            options.sequence = next(self._sequences, 0)
-        if options.sequence == 0:
-            if error := self._call(proposal, None, _ProposeOptions()):
+        while (sequence := next(self._sequences, 0)) == 0:
+            if error := await self._call(proposal, _ProposeOptions()):
                 return error
+            first = proposal.result.slot * self._NUMBERS_PER_SLOT
             with self._mutex:
-                first = result.slot * self._NUMBERS_PER_SLOT
-                if first > self._last:  # else another thread has a later slot
+                if first > self._last:  # else another caller has a later slot
                     self._last = first + self._NUMBERS_PER_SLOT - 1
                     self._sequences = iter(range(first, self._last + 1))
-            return self._number(proposal)
+        proposal.options.sequence = sequence
         return 0
 
-    def _introduce(self, session: _Session, proposal: _Proposal) -> int:
+    async def _introduce(self, session: _Session, proposal: _Proposal) -> int:
         """The group does not know the session's id. A chosen one begins with request 1."""
-        error = _EVICTED if session.is_registered else self._call(
-            proposal, None, _ProposeOptions(client=session.id, sequence=1))
+        error = _EVICTED if session.is_registered else await self._call(
+            proposal, _ProposeOptions(client=session.id, sequence=1))
         if error == _EVICTED:
-            error = self._call(proposal, None, _ProposeOptions(register_client=1))
+            error = await self._call(proposal, _ProposeOptions(register_client=1))
             if error == 0:
                 session.id, session.is_registered = proposal.result.slot, True
         return error
 
 
+def _proposal_of(value: Any, timeout: float | None, *, client: Any = None, sequence: Any = None,
+                 leader_version: Any = None, skip_preparation: Any = False) -> _Proposal:
+    return _Proposal(_as_bytes(value, "the value"), timeout, machine=_MACHINE,
+                     skip_preparation=bool(skip_preparation),
+                     **_checked_options(client, sequence, leader_version))
+
+
 def _checked_options(client: Any, sequence: Any, leader_version: Any) -> dict[str, int]:
     """ctypes would cut a large number, and the library takes 0 for "none"."""
+    if client is None and sequence is None and leader_version is None:
+        return {}
     options = {"client": client, "sequence": sequence, "leader_version": leader_version}
     options = {name: number for name, number in options.items() if number is not None}
     if leader_version == 0:
@@ -1558,7 +1688,7 @@ class Group:
         self._mutex = self._adapter.mutex
         self._handle = _Handle("group")
         self._proposer = _Proposer(node, self._handle)
-        self._pool = concurrent.futures.ThreadPoolExecutor(_ASYNC_THREADS)  # it has no thread yet
+        self._tasks: dict[asyncio.AbstractEventLoop, _Tasks] = {}
         self._number = _group_number(number)
         self._founders = None if members is None else _names(members)
         self._on_members, self._on_comparison = on_members, on_comparison
@@ -1594,39 +1724,74 @@ class Group:
         The Error's `cause` names a fault of this member that has held the proposal up, or is None:
         "TN_ERROR_DISK_FULL", "TN_ERROR_IO", "TN_ERROR_STALLED" for a machine that raises, or
         "TN_ERROR_NO_QUORUM" if this member can't exchange long packets with a majority."""
-        proposal = _Proposal(_as_bytes(value, "the value"), timeout, machine=_MACHINE,
-                             skip_preparation=bool(skip_preparation),
-                             **_checked_options(client, sequence, leader_version))
-        pages = mmap.mmap(-1, _RESULT_BYTES_MAX, mmap.MAP_PRIVATE)  # only those in use cost time
-        reply = (ctypes.c_char * _RESULT_BYTES_MAX).from_buffer(pages)
-        self._propose(proposal, reply)
-        if proposal.bad_result or proposal.result.repeated == _RESULT_LOST:
-            fault = proposal.bad_result or "its result was lost"
-            raise Error("bad_result", f"the value was executed, but {fault}")
-        return ctypes.string_at(reply, proposal.result.bytes_count)
+        proposal = _proposal_of(value, timeout, client=client, sequence=sequence,
+                                leader_version=leader_version, skip_preparation=skip_preparation)
+        self._propose(proposal)
+        return proposal.checked_reply()
 
     async def propose_async(self, value: Any, timeout: float | None = 10.0,
                             **options: Any) -> bytes:
         """As propose(), for asyncio. If the task is cancelled, the value may still be executed.
         Concurrent calls, such as those of asyncio.gather(), are executed in any order."""
-        return await self._in_pool(functools.partial(self.propose, **options),
-                                   _as_bytes(value, "the value"), timeout)
+        proposal = _proposal_of(value, timeout, **options)
+        proposal.tasks = self._tasks_here()
+        await proposal.tasks.enter(proposal.until)
+        try:
+            self._expect_usable()
+            error = await self._make_tries(proposal)
+        finally:
+            proposal.tasks.leave()
+        self._expect_success(error, proposal=proposal)
+        return proposal.checked_reply()
 
     def register_client(self, timeout: float | None = 10.0) -> int:
         """Return an id that no other client gets, for propose(). The client numbers its requests 1,
         2, 3 and so on, and begins one only when it knows the outcome of the last. After the first
         registration, the group refuses new ids that a program has chosen: see tenure/group.h."""
         proposal = _Proposal(b"", timeout, register_client=1)
-        self._propose(proposal, None)
+        self._propose(proposal)
         return proposal.result.slot
 
     async def read_async(self, function: Callable[[], Any], timeout: float | None = 10.0) -> Any:
         """As read(), for asyncio. The function runs on another thread."""
-        return await self._in_pool(self.read, function, timeout)
+        until, tasks = now() + _seconds(timeout), self._tasks_here()
+        ended, results, errors = tasks.loop.create_future(), [], []
+
+        def read() -> None:
+            try:
+                results.append(self.read(function, until - now()))
+            except BaseException as error:  # pylint: disable=broad-exception-caught
+                errors.append(error)
+            tasks.wake(ended)
+
+        await tasks.enter(until)
+        try:
+            _in_thread(read, wait=False)
+        except RuntimeError:  # no thread can be started
+            tasks.leave()
+            raise
+        ended.add_done_callback(lambda _ended: tasks.leave())
+        await asyncio.shield(ended)  # a cancelled read counts until it ends, or threads pile up
+        if errors:
+            raise errors.pop()
+        return results[0]
 
     def read(self, function, timeout=10.0):
         """Return function(), called when the machine has all values that were committed before.
-        Meanwhile no value is executed, so the function must not propose one."""
+        Meanwhile no value is executed, so the function must not propose one. A member that is up to
+        date and has a read lease calls it at once: see tn_group_current() in tenure/group.h."""
+        _check_seconds("timeout", timeout)
+        self._expect_usable()
+        try:
+            # The machine may hold the mutex for long, and only the wait below has a time limit.
+            if self._mutex.acquire(blocking=False) and self._node._is_running() and \
+                    self._handle.call(_library().tn_group_current):
+                return function()
+        finally:
+            try:  # a signal handler may raise an exception before acquire()'s result is stored
+                self._mutex.release()
+            except RuntimeError:  # this thread has not acquired it
+                pass
         self._wait_for(_library().tn_group_read_wait, _READ_LATEST, _nanoseconds(timeout), None,
                        explain_timeout=self._explain_late_read)
         with self._mutex:
@@ -1779,36 +1944,30 @@ class Group:
                                              ctypes.byref(self._handle.pointer), why, len(why))
             self._adapter.expect(error, why.value)
 
-    def _propose(self, proposal: _Proposal, reply: Any) -> None:
-        def call(_group: Any) -> int:
-            self._adapter.proposals.add(proposal)
-            try:
-                return self._proposer.propose(proposal, reply)
-            finally:
-                self._adapter.proposals.remove(proposal)
+    def _propose(self, proposal: _Proposal) -> None:
+        self._wait_for(lambda _group: _run(self._make_tries(proposal)), proposal=proposal)
 
-        self._wait_for(call, proposal=proposal)
-
-    async def _in_pool(self, method: Callable[[Any, float], Any], argument: Any,
-                       timeout: float | None) -> Any:
-        self._handle.expect_open()
-        timeout = _seconds(timeout)
-        until = now() + timeout
-        job = self._pool.submit(lambda: method(argument, until - now()))
-        outcome = asyncio.wrap_future(job)
+    async def _make_tries(self, proposal: _Proposal) -> int:
+        self._adapter.proposals.add(proposal)
         try:
-            await asyncio.wait([outcome], timeout=timeout)
-            if job.cancel():  # it has not begun
-                raise Error("TN_ERROR_TIMEOUT", "the time limit passed while the call waited for "
-                            "earlier ones, so it has no effect. Give it more time, or start fewer")
-            return await outcome
+            return await self._proposer.propose(proposal)
         finally:
-            outcome.cancel()
+            self._adapter.proposals.remove(proposal)
+
+    def _tasks_here(self) -> _Tasks:
+        self._handle.expect_open()
+        if (loop := asyncio.get_running_loop()) not in self._tasks:
+            for former in list(self._tasks):
+                if former.is_closed():
+                    self._tasks.pop(former, None)
+            self._tasks[loop] = _Tasks(loop)
+        return self._tasks[loop]
 
     def _free(self) -> None:
         self._handle.drain()
+        self._proposer.drain()
         with self._reporting:  # the leader's work ends before the lead passes on
-            self._pool.shutdown(wait=False)
+            pass
         with self._node._changing:
             _library().tn_group_close(self._handle.take())
             if self in self._node._groups:
@@ -1829,15 +1988,23 @@ class Group:
             with self._handle.use() as group:
                 return function(group, *arguments)
 
+        self._expect_usable()
+        self._expect_success(_in_thread(call), why, proposal, explain_timeout)
+
+    def _expect_usable(self) -> None:
         self._handle.expect_open()
         self._expect_not_executing()
         self._node._expect_member()
-        error = _in_thread(call)
-        if error != 0 and self._was_removed():
+
+    def _expect_success(self, error: int, why: Any = None, proposal: _Proposal | None = None,
+                        explain_timeout: Callable[[], bytes] = bytes) -> None:
+        if error == 0:
+            return
+        if self._was_removed():
             raise Error("TN_ERROR_UNKNOWN" if error == _UNKNOWN else _REMOVED[0], _REMOVED[1])
         if error == _UNKNOWN and self._node._handle.closed.is_set:
             raise _ended("TN_ERROR_UNKNOWN", "the node is closed; the value may yet be committed")
-        if error != 0 and proposal is not None:
+        if proposal is not None:
             proposal.raise_details(error, self._adapter)
         reason = self._unknown_founders() if error == _NO_QUORUM else b""
         reason = reason if why is None else why.value

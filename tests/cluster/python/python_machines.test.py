@@ -187,8 +187,8 @@ def unknown_outcome(members):
     group, tries = members["a"].group, []
     call = group._proposer._call
 
-    def lose_first_answer(*arguments):
-        tries.append(call(*arguments))
+    async def lose_first_answer(*arguments):
+        tries.append(await call(*arguments))
         return tenure.node._UNKNOWN if len(tries) == 1 else tries[-1]
 
     group._proposer._call = lose_first_answer

@@ -147,7 +147,7 @@ def calls_whose_time_is_over(node):
 
     async def overload():
         busy = [asyncio.create_task(group.propose_async(b"early", PATIENCE))
-                for _ in range(tenure.node._ASYNC_THREADS)]
+                for _ in range(tenure._tasks._CALLS_MAX)]
         late = asyncio.gather(group.propose_async(b"late", 0.2), group.read_async(list, 0.2),
                               return_exceptions=True)
         await asyncio.wait([late], timeout=PATIENCE / 2)
