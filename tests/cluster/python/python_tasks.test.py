@@ -212,6 +212,7 @@ def a_task_gets_the_errors_of_a_thread(name):
         machine = Gated()
         machine.prepare_value = lambda value: value
         group = node.group(machine)
+        group.propose(b"first", PATIENCE)
         check(group, bytes(20 << 20), "TN_ERROR_TOO_LARGE")
         error = failure_of(asyncio.run, group.propose_async(b"fail", 1))
         assert (error.code, error.cause) == ("TN_ERROR_UNKNOWN", "TN_ERROR_STALLED"), error
