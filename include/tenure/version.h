@@ -16,7 +16,7 @@ extern "C" {
 
 /* The highest feature level that this version knows. A cluster uses new commands, messages and
  * formats only from their level on: see tn_node_feature_level(). */
-#define TN_FEATURE_LEVEL 7U
+#define TN_FEATURE_LEVEL 8U
 
 /* Return the version of the library that is running, as "MAJOR.MINOR.PATCH". It can differ from
  * TN_VERSION_TEXT, the version compiled against. The text is static: do not free it. */

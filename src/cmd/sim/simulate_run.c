@@ -31,9 +31,10 @@ static const struct tn__flag option_table[] = {
             "members with witnesses and moving groups,\nthe recovery of such a cluster,\n"
             "jobs under tenure lock, programs under\noverload and restarts, without faults,\n"
             "a day of theirs with a write a second,\nclients that repeat writes in sessions,\n"
-            "or their registrations and watches",
+            "their registrations and watches,\nor the repair of single groups",
             .fallback = "node",
-            .choices = "node|lease|log|store|members|recovery|jobs|calm|day|writes|registry"),
+            .choices = "node|lease|log|store|members|recovery|jobs|calm|day|writes|registry|"
+                       "repairs"),
     TN_FLAG(SWITCH, "slow",
             "only worlds with distant members, or with links\nand disks that are slow or flap"),
     TN_FLAG(SWITCH, "trace", "print all that happens; one seed, one thread"),

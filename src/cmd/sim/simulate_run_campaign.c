@@ -30,6 +30,7 @@ const char *const tn__run_workloads[] = {
     [TN_WORKLOAD_JOBS] = "jobs",       [TN_WORKLOAD_CALM] = "calm",
     [TN_WORKLOAD_DAY] = "day",         [TN_WORKLOAD_WRITES] = "writes",
     [TN_WORKLOAD_REGISTRY] = "registry",
+    [TN_WORKLOAD_REPAIRS] = "repairs",
 };
 
 /* The other totals, as text and as JSON. */

@@ -15,6 +15,7 @@ static const char *const sight_names[TN_SIGHT_KINDS_END] = {
     [TN_SIGHT_GROUP_CHANGED] = "group changed",
     [TN_SIGHT_MEMBER_WAITS] = "waits",
     [TN_SIGHT_FOUNDED_ANEW] = "founded anew",
+    [TN_SIGHT_FIRST_STATE] = "first state",
     [TN_SIGHT_LOCK_NOTE] = "note of locks",
     [TN_SIGHT_GROUP_WAITS] = "group waits",
     [TN_SIGHT_OBSTACLE] = "obstacle",

@@ -114,7 +114,7 @@ static const struct tn__flags_command command_table[] = {
     [TN_TOOL_GROUPS] =
         {.name = "groups",
          .arguments = "[GROUP] | found|add|remove GROUP MEMBERS | replace GROUP OLD NEW | "
-                      "cancel|dissolve GROUP",
+                      "cancel|dissolve|recover GROUP | restore GROUP FILE",
          .help = "show or change the members of replicated logs",
          .group = CLUSTER,
          .example = "tenure groups replace 7 c d",
@@ -123,7 +123,10 @@ static const struct tn__flags_command command_table[] = {
              "GROUP is the number of a program's log. MEMBERS, OLD and NEW are names with\n"
              "commas: a,b,c. A change ends when the added members vote, and the removed "
              "ones\nare outside. It can be repeated. cancel takes it back. dissolve gives a "
-             "group\nup for ever.\n"},
+             "group\nup for ever.\n\n"
+             "recover begins a group without a quorum anew from a survivor's state, and\n"
+             "restore begins any group anew from its backup. Later writes are lost. The other\n"
+             "groups go on. --endpoints needs each survivor.\n"},
     [TN_TOOL_COMPARE] =
         {.name = "compare",
          .arguments = "[GROUP]",
@@ -692,6 +695,15 @@ static const struct tn__flag option_table[] = {
             .commands = ON(TN_TOOL_LOG) | ON(TN_TOOL_BACKUP)),
     TN_FLAG(SWITCH, "all-groups", "save each group of a program, into a folder",
             .commands = ON(TN_TOOL_BACKUP)),
+    TN_FLAG(TEXT, "from", "recover, restore: the member that begins the group", .argument = "NAME",
+            .has_no_variable = true, .commands = ON(TN_TOOL_GROUPS)),
+    TN_FLAG(TEXT, "members", "recover, restore: the new members, in place of the\nsurvivors",
+            .argument = "NAMES", .has_no_variable = true, .commands = ON(TN_TOOL_GROUPS)),
+    TN_FLAG(TEXT, "gone",
+            "recover, restore: these members of a group in the\nmode FREE are switched off for good",
+            .argument = "NAMES", .has_no_variable = true, .commands = ON(TN_TOOL_GROUPS)),
+    TN_FLAG(SWITCH, "again", "recover, restore: begin anew, also if an earlier\ncommand has done so",
+            .has_no_variable = true, .commands = ON(TN_TOOL_GROUPS)),
     TN_FLAG(NUMBER, "from", "dump: only slots from this one on", .argument = "SLOT",
             .commands = ON(TN_TOOL_LOG)),
     TN_FLAG(SWITCH, "values", "dump: also show the bytes of each value",

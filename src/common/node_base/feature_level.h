@@ -133,4 +133,8 @@
 /* From this feature level on, the alarm NOSPACE allows the forced unlock of a durable lock. */
 #define TN_FEATURE_UNLOCK_WHEN_FULL 6U
 
+/* From this feature level on, a group can be refounded from one state
+ * (node/replica/members/refounding.h). */
+#define TN_FEATURE_REFOUNDING 8U
+
 #endif

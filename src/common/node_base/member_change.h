@@ -49,6 +49,7 @@ enum tn__order_kind {
     TN_ORDER_CHANGE_GROUP,
     TN_ORDER_DISSOLVE_GROUP,
     TN_ORDER_CANCEL_GROUP,
+    TN_ORDER_REFOUND_GROUP, /* G12: `added` are its new members, and `removed` those that are gone */
 };
 
 /* A requested membership change. The requester gets its response when the change is complete
@@ -68,10 +69,15 @@ struct tn__members_order {
      * node's lists may then be outdated. So a refusal becomes TN_ERROR_NO_QUORUM, with this
      * obstacle. */
     struct tn__obstacle doubt;
+    /* TN_ORDER_REFOUND_GROUP: the key that is to end, and the id of the first state that this
+     * member has stored from a backup. 0: the group begins with this member's own state. */
+    uint32_t key;
+    uint32_t state_id;
 
     /* The replica sets these. */
     tn_member_set added_places;
     tn_member_set removed_places;
+    uint32_t hindrance;           /* enum tn__refounding_hindrance */
     bool is_taken;                /* the new member list of the cluster or group is committed */
     struct tn__obstacle obstacle; /* why the change waits, has timed out, or is refused; or none */
 };

@@ -13,7 +13,7 @@
 #include "node/runtime/node_front.h"
 #include "common/node_os/file_posix.h"
 #include "common/os/thread.h"
-#include "node/start/restored_group.h"
+#include "node/replica/durable/restored_group.h"
 #include "common/net/openssl_guard.h"
 
 /* ---- The format ------------------------------------------------------------------------------ */

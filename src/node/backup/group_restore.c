@@ -14,7 +14,7 @@
 #include "common/os/entropy.h"
 #include "common/node_os/file_posix.h"
 #include "common/os/thread.h"
-#include "node/start/restored_group.h"
+#include "node/replica/durable/restored_group.h"
 
 /* The checkpoint of the old cluster, while it is converted. */
 #define FORMER_NAME "former"
@@ -127,76 +127,17 @@ static int check_source(struct restoring *job, const char *path)
 
 /* ---- Unpacking one --------------------------------------------------------------------------- */
 
-static int unpack_checkpoint(struct restoring *job, struct source *source,
-                             const struct tn__checkpoint_place *place)
+struct open_source {
+    struct restoring *job;
+    struct source *source;
+};
+
+static int read_packed(void *context, struct tn__span *piece)
 {
-    const struct tn__files *disk = &place->files;
-    tn__file file;
-    int error = disk->operations->open(disk->context, place->directory, FORMER_NAME,
-                                       TN_FILE_WRITE | TN_FILE_CREATE | TN_FILE_EXCLUSIVE, &file);
-    if (error != TN_OK) {
-        return error;
-    }
-    tn__checkpoint_head_encode(&source->head, job->piece);
-    error = tn__file_write_all(disk, file, 0, job->piece, TN_CHECKPOINT_HEAD_BYTES);
-    bool is_last = false;
-    for (uint64_t number = 0; error == TN_OK && !is_last; number++) {
-        uint64_t offset = tn__checkpoint_block_offset(&source->head, number);
-        error = read_piece(job, source);
-        if (error == TN_OK) {
-            error = tn__checkpoint_block_check(&source->head, number, job->piece, job->piece_bytes,
-                                               &is_last);
-        }
-        if (error == TN_OK) {
-            error = tn__file_write_all(disk, file, offset, job->piece, job->piece_bytes);
-        }
-    }
-    disk->operations->close(disk->context, file);
+    const struct open_source *open = context;
+    int error = read_piece(open->job, open->source);
+    *piece = (struct tn__span){open->job->piece, open->job->piece_bytes};
     return error;
-}
-
-static int convert_checkpoint(const struct source *source, const struct tn__checkpoint_place *place,
-                              const struct tn__checkpoint_head *head,
-                              const struct tn__roster *alone)
-{
-    const struct tn__files *disk = &place->files;
-    struct tn_checkpoint *from = NULL;
-    struct tn_checkpoint *to = NULL;
-    char why[TN_WHY_BYTES_MAX + 1];
-    int error = tn__checkpoint_begin_reading(&from, place, FORMER_NAME, NULL, source->head.group,
-                                             why, sizeof(why));
-    error = error == TN_OK ? tn__checkpoint_create(&to, place, head) : error;
-    error = error == TN_OK ? tn__restored_group_convert(from, to, alone) : error;
-    tn__checkpoint_close(to);
-    tn__checkpoint_close(from);
-    return error == TN_OK ? disk->operations->unlink(disk->context, place->directory, FORMER_NAME)
-                          : error;
-}
-
-/* Files are received only for a checkpoint that is not the group's yet. */
-static int unpack_files(struct restoring *job, struct source *source,
-                        const struct tn__checkpoint_place *place,
-                        const struct tn__checkpoint_head *head)
-{
-    char own[TN_CHECKPOINT_NAME_BYTES];
-    char received[TN_CHECKPOINT_NAME_BYTES];
-    struct tn_files files;
-    tn__checkpoint_name(own, head->group, "");
-    tn__checkpoint_name(received, head->group, TN_CHECKPOINT_RECEIVED);
-    tn__files_init(&files, place, head->block_bytes);
-    int error =
-        place->files.operations->rename(place->files.context, place->directory, own, received);
-    error = error == TN_OK ? tn__files_begin_receiving(&files, head, received) : error;
-    for (uint64_t number = 0; error == TN_OK && number < files.pieces_count; number++) {
-        error = read_piece(job, source);
-        if (error == TN_OK) {
-            error = tn__files_write_piece(&files, head, number, job->piece, job->piece_bytes);
-        }
-    }
-    tn__files_clear(&files);
-    error = error == TN_OK && source->offset != source->end ? TN_ERROR_DAMAGED : error;
-    return error == TN_OK ? tn__checkpoint_switch(place, head->group, received, head->block_bytes)
-                          : error;
 }
 
 static int unpack(struct restoring *job, struct source *source, const struct tn__node_file *file)
@@ -205,17 +146,22 @@ static int unpack(struct restoring *job, struct source *source, const struct tn_
                                                .directory = file->directory,
                                                .memory = tn__node_memory,
                                                .machines = {file->files, file->directory, NULL}};
-    struct tn__checkpoint_head head = source->head; /* its seed checks the pieces of the files */
-    head.group &= TN_GROUP_ID_MAX;
-    head.slot += TN_RESTORE_SKIPPED_SLOTS;
-    memcpy(head.cluster_id, file->record.cluster_id, sizeof(head.cluster_id));
-    int error = tn__entropy_draw(head.id, sizeof(head.id));
-    error = error == TN_OK ? unpack_checkpoint(job, source, &place) : error;
+    struct open_source open = {job, source};
+    const struct tn__packed_state packed = {source->head, &open, read_packed};
+    struct tn__unpacking to = {
+        .head = source->head, .alone = &file->record.members, .scratch = FORMER_NAME};
+    struct tn__checkpoint_head *head = &to.head;
+    head->group &= TN_GROUP_ID_MAX;
+    head->slot += TN_RESTORE_SKIPPED_SLOTS;
+    memcpy(head->cluster_id, file->record.cluster_id, sizeof(head->cluster_id));
+    tn__checkpoint_name(to.name, head->group, TN_CHECKPOINT_RECEIVED);
+    int error = tn__entropy_draw(head->id, sizeof(head->id));
+    error = error == TN_OK ? tn__restored_group_unpack(&place, &packed, &to) : error;
+    error = error == TN_OK && source->offset != source->end ? TN_ERROR_DAMAGED : error;
     if (error == TN_OK) {
-        error = convert_checkpoint(source, &place, &head, &file->record.members);
+        error = tn__checkpoint_switch(&place, head->group, to.name, head->block_bytes);
     }
-    error = error == TN_OK ? unpack_files(job, source, &place, &head) : error;
-    error = error == TN_OK ? tn__files_mark_restore(&place, &head) : error;
+    error = error == TN_OK ? tn__files_mark_restore(&place, head) : error;
     return error == TN_OK ? TN_OK : refuse(job, source->path, error, tn__backup_file_error(error));
 }
 

@@ -9,6 +9,7 @@
 #include "paxos/lease/lease_locks.h"
 #include "paxos/lease/quorum.h"
 #include "node/replica/members/replica_date.h"
+#include "node/replica/members/replica_refounding.h"
 #include "node/replica/peers/replica_delays.h"
 #include "node/replica/peers/replica_health.h"
 #include "node/replica/peers/replica_links.h"
@@ -275,7 +276,8 @@ static void run_items(struct tn__replica *replica, struct tn__outbox_slot *slot)
         }
         if ((slot->item.to & self) != 0) {
             replica->items[count] = slot->item;
-            replica->items[count++].from = (uint8_t)replica->frames.options.self;
+            replica->items[count].from = (uint8_t)replica->frames.options.self;
+            count += !tn__replica_refuses_lease(replica, &slot->item);
         }
         tn_assert(slot->line == &replica->node_file && count <= TN_FRAME_ITEMS_MAX);
         tn__outbox_free(outbox, slot, false);
@@ -364,6 +366,12 @@ static enum tn__frame_fault take_items(struct tn__replica *replica, uint32_t mem
         return fault;
     }
     replica->frames.options.counters->items_in += header->items_count;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < header->items_count; i++) {
+        if (!tn__replica_refuses_lease(replica, &replica->items[i]) && count++ != i) {
+            replica->items[count - 1] = replica->items[i];
+        }
+    }
     struct tn_event event = {
         .kind = TN_EVENT_FRAME,
         .from = member,
@@ -372,7 +380,7 @@ static enum tn__frame_fault take_items(struct tn__replica *replica, uint32_t mem
         .restart_word = header->restart_word,
         .counter = header->counter,
         .items = replica->items,
-        .items_count = header->items_count,
+        .items_count = count,
     };
     tn__replica_lease(replica, &event);
     return TN_FRAME_FAULT_NONE;
@@ -389,6 +397,9 @@ static bool take_note_frame(struct tn__replica *replica, uint32_t member, struct
     }
     if (tn__is_relay_note(note)) {
         return tn__replica_take_relay_note(replica, member, note);
+    }
+    if (tn__is_end_note(note)) {
+        return tn__replica_take_end_note(replica, member, note);
     }
     if (tn__is_delay_report(note)) {
         return tn__replica_take_delay_report(replica, member, note);

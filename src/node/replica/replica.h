@@ -237,7 +237,7 @@ enum tn__replica_presence {
 enum tn__group_part {
     TN_GROUP_KEPT = 0,
     TN_GROUP_DELETING,
-    TN_GROUP_DELETED,
+    TN_GROUP_DELETED, /* or refounded: then its data stays (G12) */
 };
 
 /* replica_release.h */
@@ -329,6 +329,7 @@ struct tn__replica_group {
     struct tn__comparison comparison;
     struct tn__placement placement; /* resolved, when the placements were last current */
     enum tn__group_part part;
+    bool is_ended;     /* G12.refused: its key was ended for a refounding */
     bool is_stretched; /* Q6: by the last notice of its lease */
     bool is_disputed;  /* G7: the last comparison of settings holds up changes of members */
     bool is_unsettled; /* at the last poll, a change was under way or the quorum was lost */
@@ -596,6 +597,9 @@ static inline uint32_t tn__replica_awaits(const struct tn__replica *replica)
 
 /* The name of the lease whose owner leads the group (N1). Returns its length. */
 uint32_t tn__group_lease_name(uint32_t group, char name[TN_NAME_BYTES_MAX]);
+
+/* The key of the group whose leader owns the lease of this name. TN_NO_GROUP: there is none. */
+uint32_t tn__group_of_lease(const char *lease, uint32_t lease_bytes);
 
 /* The request by which this node gives the lease of a group that it leads to `successor`; 0: to any
  * member. Errors: TN_ERROR_NOT_FOUND (no group with a leader is here, or the successor is this

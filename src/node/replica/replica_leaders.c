@@ -46,6 +46,7 @@
 #include "node/replica/apply/cluster_tag.h"
 #include "node/replica/candidacy.h"
 #include "node/replica/durable/replica_budget.h"
+#include "node/replica/members/replica_refounding.h"
 #include "paxos/log/log_leave.h"
 #include "paxos/log/log_round_trips.h"
 #include "node/replica/peers/replica_delays.h"
@@ -93,25 +94,31 @@ static uint32_t read_number(const char *name, uint32_t length, uint32_t *at)
     return number;
 }
 
-struct tn__replica_group *tn__replica_led_group(const struct tn__replica *replica, uint32_t table,
-                                                const char *lease, uint32_t lease_bytes)
+uint32_t tn__group_of_lease(const char *lease, uint32_t lease_bytes)
 {
     uint32_t at = sizeof(TN_GROUP_LEASE_PREFIX) - 1;
     if (lease_bytes <= at || memcmp(lease, TN_GROUP_LEASE_PREFIX, at) != 0) {
-        return NULL;
+        return TN_NO_GROUP;
     }
     uint32_t id = read_number(lease, lease_bytes, &at);
     at += 1; /* the slash, if there is one */
     uint32_t deletions = read_number(lease, lease_bytes, &at);
     if (id > TN_GROUP_ID_MAX || deletions > TN_GROUP_ID_MAX) {
-        return NULL;
+        return TN_NO_GROUP;
     }
-    struct tn__replica_group *group = tn__replica_here(replica, id + deletions * TN_GROUP_KEY_STEP);
+    uint32_t key = id + deletions * TN_GROUP_KEY_STEP;
     char name[TN_NAME_BYTES_MAX];
-    bool led = group != NULL && group->table == (int32_t)table &&
-               tn__group_lease_name(group->id, name) == lease_bytes &&
-               memcmp(name, lease, lease_bytes) == 0;
-    return led ? group : NULL;
+    return tn__group_lease_name(key, name) == lease_bytes && memcmp(name, lease, lease_bytes) == 0
+               ? key
+               : TN_NO_GROUP;
+}
+
+struct tn__replica_group *tn__replica_led_group(const struct tn__replica *replica, uint32_t table,
+                                                const char *lease, uint32_t lease_bytes)
+{
+    uint32_t key = tn__group_of_lease(lease, lease_bytes);
+    struct tn__replica_group *group = key != TN_NO_GROUP ? tn__replica_here(replica, key) : NULL;
+    return group != NULL && group->table == (int32_t)table ? group : NULL;
 }
 
 /* ---- Candidates ------------------------------------------------------------------------------ */
@@ -410,7 +417,8 @@ void tn__replica_close(struct tn__replica *replica, struct tn__recovery *recover
     tn_assert(closed != NULL && closed->log != NULL);
     const struct tn_log *log = closed->log;
     uint32_t last_key = tn__foundings_last_key(replica->members.placements, group);
-    bool is_superseded = closed->part == TN_GROUP_DELETED && last_key != group;
+    bool is_superseded = closed->part == TN_GROUP_DELETED && last_key != group &&
+                         !tn__replica_is_ended(replica, group); /* G12: see retirement.h */
     tn__replica_enter(replica, now, random);
     if (closed->table >= 0) { /* a lease that is not released runs out by itself */
         struct tn_request request;

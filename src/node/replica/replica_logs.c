@@ -231,6 +231,8 @@ int tn__replica_add(struct tn__replica *replica, const struct tn__replica_group_
     }
     if (options->decides_members) {
         replica->members.group = options->id;
+        replica->members.cluster_log.place =
+            group->executor != NULL ? &group->executor->checkpoints.options.place : NULL;
     }
     tn__replica_enter(replica, now, random);
     if (group->executor != NULL) {

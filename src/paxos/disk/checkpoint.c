@@ -43,6 +43,8 @@ enum file_state {
     READING_PART,
 };
 
+enum file_purpose { FOR_GROUP = 0, FOR_EXPORT, FOR_CALLER };
+
 enum part_comparison { PART_NOT_COMPARED = 0, PART_EQUAL_SO_FAR, PART_DIFFERS };
 
 struct tn_checkpoint {
@@ -52,8 +54,8 @@ struct tn_checkpoint {
     enum file_state state;
     int error; /* the first one of a writer, or of a comparison */
     tn__file file;
-    bool is_named; /* writer: the file is the group's checkpoint */
-    bool is_export;
+    bool is_named; /* writer: the file is finished, and stays */
+    enum file_purpose purpose;
     uint64_t file_bytes; /* written, or there */
     _Atomic uint64_t *progress; /* writer: gets `file_bytes` after each block; may be NULL */
     uint64_t number;     /* of the block in `block` */
@@ -262,13 +264,12 @@ void tn__checkpoint_close(struct tn_checkpoint *checkpoint)
 /* ---- Writing --------------------------------------------------------------------------------- */
 
 static int create_writer(struct tn_checkpoint **to, const struct tn__checkpoint_place *place,
-                         const struct tn__checkpoint_head *head, bool is_export)
+                         const struct tn__checkpoint_head *head, enum file_purpose purpose,
+                         const char name[TN_CHECKPOINT_NAME_BYTES])
 {
     *to = NULL;
     const struct tn__file_operations *operations = place->files.operations;
     void *context = place->files.context;
-    char name[TN_CHECKPOINT_NAME_BYTES] = {0};
-    tn__checkpoint_name(name, head->group, is_export ? ".export" : ".new");
     int error = operations->unlink(context, place->directory, name);
     if (error != 0 && error != TN_ERROR_NOT_FOUND) {
         return error;
@@ -290,7 +291,7 @@ static int create_writer(struct tn_checkpoint **to, const struct tn__checkpoint_
         return TN_ERROR_NO_MEMORY;
     }
     made->state = WRITING;
-    made->is_export = is_export;
+    made->purpose = purpose;
     made->used = BLOCK_HEADER_BYTES;
     made->file_bytes = sizeof(bytes);
     error = tn__file_write_all(&place->files, file, 0, bytes, sizeof(bytes));
@@ -305,14 +306,25 @@ static int create_writer(struct tn_checkpoint **to, const struct tn__checkpoint_
 int tn__checkpoint_create(struct tn_checkpoint **to, const struct tn__checkpoint_place *place,
                           const struct tn__checkpoint_head *head)
 {
-    return create_writer(to, place, head, false);
+    char name[TN_CHECKPOINT_NAME_BYTES] = {0};
+    tn__checkpoint_name(name, head->group, ".new");
+    return create_writer(to, place, head, FOR_GROUP, name);
 }
 
 int tn__checkpoint_create_export(struct tn_checkpoint **to,
                                  const struct tn__checkpoint_place *place,
                                  const struct tn__checkpoint_head *head)
 {
-    return create_writer(to, place, head, true);
+    char name[TN_CHECKPOINT_NAME_BYTES] = {0};
+    tn__checkpoint_name(name, head->group, ".export");
+    return create_writer(to, place, head, FOR_EXPORT, name);
+}
+
+int tn__checkpoint_create_as(struct tn_checkpoint **to, const struct tn__checkpoint_place *place,
+                             const struct tn__checkpoint_head *head,
+                             const char name[TN_CHECKPOINT_NAME_BYTES])
+{
+    return create_writer(to, place, head, FOR_CALLER, name);
 }
 
 void tn__checkpoint_report_progress(struct tn_checkpoint *to, _Atomic uint64_t *bytes)
@@ -340,7 +352,7 @@ static int write_block(struct tn_checkpoint *to, uint32_t is_last)
     to->number += 1;
     to->used = BLOCK_HEADER_BYTES;
     bool syncs = to->number <= SINGLE_BLOCKS || to->number % SYNC_BLOCKS == 0;
-    if (to->error == 0 && !is_last && syncs && !to->is_export) {
+    if (to->error == 0 && !is_last && syncs && to->purpose != FOR_EXPORT) {
         to->error = files->operations->data_sync(files->context, to->file);
     }
     return to->error;
@@ -443,17 +455,17 @@ int tn__checkpoint_finish(struct tn_checkpoint *to)
     if (to->error == 0 && write_block(to, IS_LAST) == 0) {
         to->error = files->operations->sync(files->context, to->file);
     }
-    if (to->error == 0) {
+    if (to->error == 0 && to->purpose == FOR_GROUP) {
         to->error =
             tn__checkpoint_switch(&to->place, to->head.group, to->name, to->head.block_bytes);
-        to->is_named = to->error == 0;
     }
+    to->is_named = to->error == 0;
     return to->error;
 }
 
 int tn__checkpoint_finish_export(struct tn_checkpoint *to, tn__file *file)
 {
-    tn_assert(to->state == WRITING && to->is_export);
+    tn_assert(to->state == WRITING && to->purpose == FOR_EXPORT);
     to->state = WRITTEN;
     if (to->error == 0 && write_block(to, IS_LAST) == 0) {
         *file = to->file;

@@ -115,6 +115,11 @@ int tn__checkpoint_create_export(struct tn_checkpoint **to,
                                  const struct tn__checkpoint_place *place,
                                  const struct tn__checkpoint_head *head);
 
+/* The same for a file of this name. tn__checkpoint_finish() syncs it, and does not rename it. */
+int tn__checkpoint_create_as(struct tn_checkpoint **to, const struct tn__checkpoint_place *place,
+                             const struct tn__checkpoint_head *head,
+                             const char name[TN_CHECKPOINT_NAME_BYTES]);
+
 /* After each block, store in `*bytes` how much is written. Other threads may read that. */
 void tn__checkpoint_report_progress(struct tn_checkpoint *to, _Atomic uint64_t *bytes);
 

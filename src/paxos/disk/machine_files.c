@@ -552,10 +552,28 @@ static int create_inbox(const struct tn_files *files, const struct tn__checkpoin
     return error;
 }
 
+static int create_inboxes(struct tn_files *files, const struct tn__checkpoint_head *head)
+{
+    const struct tn__open_directory *parent = &files->place->machines;
+    int error = TN_OK;
+    for (size_t i = 0; error == TN_OK && i < count_listed(files); i++) {
+        error = listed_file(files, i)->name[0] == '\0' ? create_inbox(files, head, i) : TN_OK;
+    }
+    return error == TN_OK
+               ? parent->files.operations->sync_directory(parent->files.context, parent->handle)
+               : error;
+}
+
+int tn__files_begin_unpacking(struct tn_files *files, const struct tn__checkpoint_head *head,
+                              const char *name)
+{
+    int error = load_list(files, head->group, name);
+    return error != TN_OK || count_listed(files) == 0 ? error : create_inboxes(files, head);
+}
+
 int tn__files_begin_receiving(struct tn_files *files, const struct tn__checkpoint_head *head,
                               const char *name)
 {
-    const struct tn__open_directory *parent = &files->place->machines;
     tn_assert(count_listed(files) == 0);
     files->piece_bytes = head->block_bytes;
     int error = load_list(files, head->group, name);
@@ -569,12 +587,7 @@ int tn__files_begin_receiving(struct tn_files *files, const struct tn__checkpoin
         tn__files_clear(files);
         return TN_OK;
     }
-    for (size_t i = 0; error == TN_OK && i < count_listed(files); i++) {
-        error = listed_file(files, i)->name[0] == '\0' ? create_inbox(files, head, i) : TN_OK;
-    }
-    return error == TN_OK
-               ? parent->files.operations->sync_directory(parent->files.context, parent->handle)
-               : error;
+    return create_inboxes(files, head);
 }
 
 static int open_received(const struct tn_files *files, const struct tn__checkpoint_head *head,

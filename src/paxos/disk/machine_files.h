@@ -79,6 +79,10 @@ int tn__files_read_piece(const struct tn_files *files, const struct tn__checkpoi
 int tn__files_begin_receiving(struct tn_files *files, const struct tn__checkpoint_head *head,
                               const char *name);
 
+/* The same, but the inboxes of all other checkpoints stay. `files` has the head's block length. */
+int tn__files_begin_unpacking(struct tn_files *files, const struct tn__checkpoint_head *head,
+                              const char *name);
+
 /* Write the pieces in their order. After the last one all is durable. Errors: TN_ERROR_DAMAGED: it
  * is not this piece; those of the files. */
 int tn__files_write_piece(struct tn_files *files, const struct tn__checkpoint_head *head,

@@ -246,3 +246,18 @@ bool tn__lease_keep_deadline(const struct tn_lease *lease, tn_time now, struct t
     }
     return view.wanted != 0;
 }
+
+bool tn__lease_may_be_granted(const struct tn_lease *lease, const char *name, uint32_t name_bytes,
+                              tn_time now)
+{
+    for (uint32_t i = 0; i < lease->tables_count; i++) {
+        const struct tn__lease_table *table = tn__lease_table_at(lease, i);
+        uint32_t slot = tn__lease_table_find(table, tn__lease_table_key(table, name, name_bytes));
+        if (now < table->restart_wait_end ||
+            (slot != TN__SLOT_NONE &&
+             tn__lease_acceptor_is_live(&tn__lease_table_name(table, slot)->acceptor, now))) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -33,6 +33,10 @@ bool tn__lease_is_announced(const struct tn_lease *lease, uint32_t table);
 /* A4: when this node begins to vote in a table. */
 tn_time tn__lease_restart_wait_end(const struct tn_lease *lease, uint32_t table);
 
+/* May an owner of this name, in any table, still rely on a vote of this node? */
+bool tn__lease_may_be_granted(const struct tn_lease *lease, const char *name, uint32_t name_bytes,
+                              tn_time now);
+
 /* A4: a lease of any table that is valid now has expired after this time. */
 tn_time tn__lease_longest_restart_wait(const struct tn_lease *lease);
 

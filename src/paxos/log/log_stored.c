@@ -109,3 +109,13 @@ bool tn__log_is_storing_loss(const struct tn_log *log)
 {
     return tn__log_committed(log) < log->loss_slot;
 }
+
+bool tn__log_find_accepted(struct tn_log *log, uint64_t slot, struct tn_log_entry *entry)
+{
+    if (!tn__log_acceptor_holds(&log->acceptor, tn__log_slots(log), slot)) {
+        return false;
+    }
+    const struct tn__log_slot *found = tn__log_slot_at(&log->acceptor, tn__log_slots(log), slot);
+    *entry = (struct tn_log_entry){.slot = slot, .ballot = found->ballot, .value = found->value};
+    return true;
+}

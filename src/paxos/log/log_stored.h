@@ -12,6 +12,10 @@
 /* The members that are known to have committed this slot, this one included. */
 tn_member_set tn__log_committed_by(const struct tn_log *log, uint64_t slot);
 
+/* The entry that this member has accepted in a slot above its commit index. Its payload is borrowed
+ * until the next step. False: it has none. */
+bool tn__log_find_accepted(struct tn_log *log, uint64_t slot, struct tn_log_entry *entry);
+
 /* Has any member shown a ballot to this machine? Unlike the leader, that is never forgotten. */
 bool tn__log_has_seen_ballot(const struct tn_log *log);
 

@@ -7,6 +7,7 @@
  *   operator_losses.c      machines that are stopped or lost, and the limit of that
  *   operator_disaster.c    how a majority is lost
  *   operator_recovery.c    `tenure recover` or a restore, and the new members after it
+ *   operator_refounding.c  `tenure groups recover` and `tenure groups restore`
  *   operator_programs.c    what programs do for groups that move
  *
  * The operator requests membership changes (*orders*) while faults are injected. It gives a few
@@ -86,6 +87,7 @@ struct tn__operator {
     uint32_t names_count;        /* new names that were given out so far */
     uint32_t orders_left;        /* orders still to give after fault injection ends */
     tn_time order_at;            /* time of the next order */
+    tn_time repair_at;           /* time of the next recovery or restore of a group */
     tn_time remedy_at;           /* earliest time of the next remedy */
     tn_time patience_ns;         /* a remedy waits until nothing has changed for this long */
     struct tn__obstacle refusal; /* obstacle of the last refused or timed-out order */
@@ -122,6 +124,10 @@ bool tn__operator_order(struct tn__faults *faults, uint32_t process, enum tn__or
                         tn_node_id member, bool is_strict);
 bool tn__operator_order_group(struct tn__faults *faults, uint32_t process, enum tn__order_kind kind,
                               uint32_t group, tn_member_set added, tn_member_set removed);
+/* `order` has the group, the key and the state. */
+bool tn__operator_order_refounding(struct tn__faults *faults, uint32_t process,
+                                   struct tn__members_order order, tn_member_set members,
+                                   tn_member_set gone);
 bool tn__operator_announce(struct tn__faults *faults, uint32_t process);
 
 /* Read the answers, and abandon the calls that have waited too long. */
@@ -194,6 +200,13 @@ void tn__operator_reuse_machine(struct tn__faults *faults, uint32_t process);
 bool tn__operator_move_aside(struct tn__faults *faults, uint32_t process);
 /* A start has failed. Was a group refused for a reason that the operator remedies? */
 bool tn__operator_expects_refusal(struct tn__faults *faults, uint32_t process);
+
+/* ---- operator_refounding.c ------------------------------------------------------------------- */
+
+/* Recover or restore a group, as the tool does with this endpoint. False: it has sent nothing. */
+bool tn__operator_refound(struct tn__faults *faults, uint32_t process, uint32_t group);
+/* Now and then begin such a command, or repeat an interrupted one. False: it has done neither. */
+bool tn__operator_repair_groups(struct tn__faults *faults, uint32_t process);
 
 /* ---- operator_programs.c --------------------------------------------------------------------- */
 

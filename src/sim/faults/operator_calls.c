@@ -204,13 +204,14 @@ void tn__operator_write_names(const struct tn__roster *roster, tn_member_set mem
     }
 }
 
-bool tn__operator_order_group(struct tn__faults *faults, uint32_t process, enum tn__order_kind kind,
-                              uint32_t group, tn_member_set added, tn_member_set removed)
+static bool call_for_group(struct tn__faults *faults, uint32_t process,
+                           struct tn__members_order order, tn_member_set added,
+                           tn_member_set removed)
 {
     const struct tn__roster *roster = tn__world_roster(faults->world, process);
-    struct tn__operator_call *call = new_call(faults, process, kind, false);
+    struct tn__operator_call *call = new_call(faults, process, order.kind, false);
     if (call != NULL) {
-        call->change.order.group = group;
+        call->change.order = order;
         call->change.order.added = call->added;
         call->change.order.removed = call->removed;
         tn__operator_write_names(roster, added, call->added);
@@ -218,6 +219,21 @@ bool tn__operator_order_group(struct tn__faults *faults, uint32_t process, enum 
         begin_call(call);
     }
     return call != NULL;
+}
+
+bool tn__operator_order_group(struct tn__faults *faults, uint32_t process, enum tn__order_kind kind,
+                              uint32_t group, tn_member_set added, tn_member_set removed)
+{
+    const struct tn__members_order order = {.kind = kind, .group = group};
+    return call_for_group(faults, process, order, added, removed);
+}
+
+bool tn__operator_order_refounding(struct tn__faults *faults, uint32_t process,
+                                   struct tn__members_order order, tn_member_set members,
+                                   tn_member_set gone)
+{
+    order.kind = TN_ORDER_REFOUND_GROUP;
+    return call_for_group(faults, process, order, members, gone);
 }
 
 bool tn__operator_announce(struct tn__faults *faults, uint32_t process)

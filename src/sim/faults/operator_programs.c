@@ -1,10 +1,35 @@
 /* What programs do for groups that move between the members (shards.md):
  *
  *     a program whose member has left a group opens it again, so that it can come back
+ *     if the group was refounded, it first discards its state, unless it forgets that
  *     a program whose list of founders can't found the group gets another list
  *     a program deletes a group that is dissolved, and opens it when it is founded anew */
 #include "node/replica/members/replica_placements.h"
 #include "sim/faults/faults_internal.h"
+#include "sim/world/world_refounding.h"
+
+/* G12: an operator who refounds a group does not have it deleted. */
+static bool awaits_has_left(const struct tn__replica_group *here)
+{
+    const struct tn__replica_members *members = &here->replica->members;
+    return here->placement.awaits_refounding != 0 ||
+           (here->is_ended && here->part == TN_GROUP_DELETED) ||
+           tn__refounding_after(members->placements, here->id) != NULL ||
+           (here->is_ended && !tn__replica_knows_placements(here->replica));
+}
+
+static void open_again(struct tn__faults *faults, uint32_t process, uint32_t group)
+{
+    const struct tn__replica_group *here = tn__world_here(faults->world, process, group);
+    const struct tn__world_process *own = &faults->world->processes[process];
+    bool is_former = tn__executor_halted(here->executor) == TN_HALT_LEFT && here->is_ended;
+    tn__faults_reopen(faults, process, group);
+    if (is_former && own->groups[group].log == NULL && tn__faults_below(faults, 4) != 0) {
+        tn__world_discard_state(faults->world, process, group);
+    } else if (is_former) {
+        faults->world->counts.changes[TN_CHANGE_STATE_KEPT] += own->data.databases[group].slot != 0;
+    }
+}
 
 /* A witness has no program: it deletes a group when it learns of a higher key (node_witness.c). A
  * former member with only its promise need not delete it, but half of them do. */
@@ -14,7 +39,8 @@ static bool can_delete(const struct tn__world_process *process, uint32_t group)
     if (here != NULL && here->is_witnessed) {
         return here->id != tn__foundings_last_key(process->replica->members.placements, here->id);
     }
-    return here != NULL && here->placement.version != 0 && here->placement.members == 0 &&
+    return here != NULL && !awaits_has_left(here) && here->placement.version != 0 &&
+           here->placement.members == 0 &&
            (tn__world_log_status(process->world, process->index, group).committed != 0 ||
             (process->id % 2 == 0 && !tn__recovery_is_empty(process->recovery.groups[group])));
 }
@@ -40,7 +66,7 @@ void tn__operator_run_program(struct tn__faults *faults, uint32_t process)
         } else if (awaits_opening(&world->processes[process], g)) {
             tn_maybe(tn__world_settle_group(world, process, g, false));
         } else if (here != NULL && here->part == TN_GROUP_DELETED) {
-            tn__faults_reopen(faults, process, g);
+            open_again(faults, process, g);
         } else if ((world->unfoundable >> g & 1U) != 0 && can_found) {
             world->unfoundable &= ~(1U << g);
             tn__operator_write_names(roster, 1U << process, world->options.founders[g]);

@@ -130,7 +130,10 @@ static void bring_back(const struct notice *notice)
         tn__operator_start(faults, (uint32_t)stopped);
     } else if (notice->is_of_group &&
                tn__truth_group(faults->op.truth, notice->obstacle.group).is_placed) {
-        order_for_group(notice, TN_ORDER_DISSOLVE_GROUP);
+        if (faults->shape->refounds == 0 || flip(faults) ||
+            !tn__operator_refound(faults, notice->process, notice->obstacle.group)) {
+            order_for_group(notice, TN_ORDER_DISSOLVE_GROUP);
+        }
     } else if (faults->is_calm) {
         repair_one(faults, faults->ailing[TN_FAULT_STAYS_FULL]);
     }

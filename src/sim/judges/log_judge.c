@@ -301,7 +301,8 @@ static void see_started(struct tn__log_judge *judge, const struct tn__sight *sig
             g < recovery->groups_count ? recovery->groups[g] : NULL;
         bool has_damage = found != NULL && found->recovered.damaged != 0;
         is_whole = is_whole && !node->was_damaged && !has_damage;
-        if (node->executed != 0 && own->log != NULL) {
+        if (node->executed != 0 && own->log != NULL && /* G12.left: nothing is loaded */
+            tn__executor_halted(own->executor) != TN_HALT_LEFT) {
             judge_state(judge, sight, g, "K1");
         }
     }
@@ -621,6 +622,9 @@ void tn__log_judge_see(void *context, const struct tn__sight *sight)
     if (judged[sight->kind] != NULL && !tn__world_is_mistaken(judge->world, sight->process)) {
         judged[sight->kind](judge, sight);
     }
+    if (judge->world->options.refounds != 0 && !tn__world_is_mistaken(judge->world, sight->process)) {
+        tn__judge_refounding(judge, sight);
+    }
 }
 
 void tn__log_judge_readers(struct tn__log_judge *judge)
@@ -691,6 +695,10 @@ void tn__log_judge_free(struct tn__log_judge *judge)
     for (uint32_t i = 0; (group = tn__judged_group_at(judge, i)) != NULL; i++) {
         tn__judged_group_free(group);
     }
+    for (uint32_t i = 0; i < judge->first_states_count; i++) {
+        free(judge->first_states[i].origin.leftovers);
+    }
+    free(judge->first_states);
     free(judge->formers);
     free(judge->operations);
     free(judge);

@@ -33,6 +33,7 @@
  *   G4.prefix  of the lost cluster's other entries it keeps only a prefix of a log that has existed
  *   G5.key   a group that is founded anew begins with nothing, and gets no message of another key
  *   G7       a member that has the record uses its window and its mode, whatever its options are
+ *   G12      a refounded group begins with its first state, when the former one is over
  *   J10      a member reports as stored only what its disk calls committed
  *   K4       a reader of the log sees a value only if it had an effect
  *   K8       a machine with covered() gets, and has stored, no value that its sound log lacks

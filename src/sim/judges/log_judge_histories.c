@@ -13,16 +13,18 @@
 
 /* Convert a group's operations for sim/check/linear.h, and return their number. Each sum of a
  * counter is treated as a write of that value. */
-static size_t history_of(const struct tn__log_judge *judge, uint32_t key,
+static size_t history_of(const struct tn__log_judge *judge, const struct tn__judged_group *group,
                          struct tn__linear_operation *history)
 {
     size_t count = 0;
-    for (uint64_t i = 0; i < judge->operations_count; i++) {
-        const struct tn__log_operation *operation = &judge->operations[i];
+    bool is_over = group->history != NULL;
+    for (uint64_t i = 0; i < (is_over ? group->history_count : judge->operations_count); i++) {
+        const struct tn__log_operation *operation =
+            is_over ? &group->history[i] : &judge->operations[i];
         const struct tn__log_command *command = &operation->command;
         bool is_read = operation->kind == TN_LOG_OPERATION_READ;
         bool done = operation->outcome == TN_LOG_OUTCOME_DONE;
-        if (operation->key != key || operation->kind == TN_LOG_OPERATION_STALE ||
+        if (operation->key != group->key || operation->kind == TN_LOG_OPERATION_STALE ||
             operation->kind == TN_LOG_OPERATION_REGISTER ||
             (!done && (is_read || operation->slot == 0))) {
             continue; /* an operation that never took effect does not matter */
@@ -55,7 +57,7 @@ void tn__log_judge_histories(struct tn__log_judge *judge)
     for (uint32_t i = 0; (group = tn__judged_group_at(judge, i)) != NULL; i++) {
         struct tn__linear_report report;
         uint32_t g = tn__world_index_of(group->key);
-        size_t count = history_of(judge, group->key, history);
+        size_t count = history_of(judge, group, history);
         if (tn__linear_witness(history, count, &report) == TN_LINEAR_NO) {
             OBJECT("Reads 3", "group %u: %s", g, report.why);
         }

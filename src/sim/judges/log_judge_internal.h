@@ -9,6 +9,7 @@
  *   log_judge_reads.c     the answers and leases on which a member reads
  *   log_judge_delays.c    how long commits wait for the holders of read leases
  *   log_judge_origin.c    what a new cluster inherits from a lost one
+ *   log_judge_refounding.c what a refounded group inherits, and that the former one is over
  */
 #ifndef TN_SIM_LOG_JUDGE_INTERNAL_H
 #define TN_SIM_LOG_JUDGE_INTERNAL_H
@@ -203,7 +204,24 @@ struct tn__judged_group {
     uint64_t recorded_in;  /* G7: the slot of the record; 0: there is none */
     uint32_t window_slots; /* of the record, or else of the world's options */
     uint32_t mode;         /* of the record */
+    bool awaits_refounding; /* G12: by the newest placement */
+    bool is_refounded;      /* a later key is */
+    bool has_first_state;   /* it continues the slots of `former_key` */
+    bool resets_leader;     /* that state is a backup */
+    uint32_t former_key;
+    struct tn__log_operation *history; /* all operations, when a later key took some over */
+    uint64_t history_count;
+    tn_member_set know_end; /* the processes whose members have executed the end of this key, */
+    tn_member_set knew_end; /* and those that had at their last start */
     struct tn__judged_node nodes[TN_WORLD_NODES_MAX];
+};
+
+/* G12: a first state that a member has stored. */
+struct tn__judged_first_state {
+    uint32_t id;
+    uint32_t key;     /* of the group that it is from */
+    uint32_t version; /* of its configuration */
+    struct tn__judged_origin origin;
 };
 
 struct tn__log_judge {
@@ -211,6 +229,8 @@ struct tn__log_judge {
     struct tn__judged_group groups[TN_WORLD_GROUPS_MAX]; /* under their newest keys */
     struct tn__judged_group *formers;                    /* members that lag may still use these */
     uint32_t formers_count;
+    struct tn__judged_first_state *first_states;
+    uint32_t first_states_count;
     struct tn__log_operation *operations; /* by name - 1 */
     uint64_t operations_count;
     tn_member_set harmed; /* disks that have lied, until a start finds all their groups whole */
@@ -302,6 +322,10 @@ void tn__judge_closed_groups(struct tn__log_judge *judge, const struct tn__sight
 
 /* ---- log_judge_origin.c ---------------------------------------------------------------------- */
 
+/* Which entries of a survivor must stay, and which may. The caller owns the leftovers. */
+struct tn__judged_origin tn__judge_origin(struct tn__log_judge *judge,
+                                          const struct tn__world_origin *found);
+
 /* TN_SIGHT_NEW_CLUSTER. */
 void tn__judge_new_cluster(struct tn__log_judge *judge, const struct tn__sight *sight);
 
@@ -315,6 +339,18 @@ void tn__judge_kept(struct tn__log_judge *judge, const struct tn__sight *sight, 
  * it. That is no vote in the new cluster, which must not choose it (G4.prefix). */
 bool tn__judged_is_dropped(const struct tn__judged_origin *origin,
                            const struct tn_log_entry *entry);
+
+/* ---- log_judge_refounding.c ------------------------------------------------------------------ */
+
+/* Called for each sight of a world whose groups are refounded. */
+void tn__judge_refounding(struct tn__log_judge *judge, const struct tn__sight *sight);
+
+/* The cluster log has founded this key just now, with the first state of this id. 0: with none. */
+void tn__judge_founding(struct tn__log_judge *judge, uint32_t key, uint32_t state_id);
+
+/* May the command in this slot of the prefix have been called not chosen? */
+bool tn__judged_may_be_revived(struct tn__log_judge *judge, const struct tn__judged_group *group,
+                               uint64_t slot);
 
 /* ---- log_judge_proposals.c ------------------------------------------------------------------- */
 

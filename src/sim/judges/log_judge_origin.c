@@ -65,8 +65,8 @@ static uint64_t find_kept_min(struct tn__log_judge *judge, const struct tn__worl
     return last;
 }
 
-static struct tn__judged_origin judge_origin(struct tn__log_judge *judge,
-                                             const struct tn__world_origin *found)
+struct tn__judged_origin tn__judge_origin(struct tn__log_judge *judge,
+                                          const struct tn__world_origin *found)
 {
     struct tn__judged_origin origin = {.decided = tn__larger(found->committed, found->covered),
                                        .kept_min = find_kept_min(judge, found)};
@@ -274,7 +274,7 @@ static void rewind_group(struct tn__log_judge *judge, const struct tn__sight *si
     /* The survivor may still have a database or a checkpoint of a group that it has deleted. */
     struct tn__judged_origin origin = {.decided = group->replayed};
     if (found->key == group->key) {
-        origin = judge_origin(judge, found);
+        origin = tn__judge_origin(judge, found);
         origin.kept_max = tn__smaller(origin.kept_max, found->printed);
     }
     if (origin.decided > group->replayed) {

@@ -4,6 +4,7 @@
 
 #include "common/base/assert.h"
 #include "common/base/bytes.h"
+#include "common/base/numbers.h"
 #include "sim/check/growing_array.h"
 #include "sim/judges/log_judge_internal.h"
 #include "sim/judges/members_truth.h"
@@ -66,7 +67,13 @@ static void apply(struct tn__log_judge *judge, const struct tn__sight *sight,
     struct tn__log_operation *operation = &judge->operations[slot->name - 1];
     slot->answer = tn__registers_execute(&group->state, &operation->command);
     slot->effect = group->changed_in = number;
-    if (operation->slot != 0) {
+    if (operation->slot != 0 && operation->key > sight->key && group->is_refounded) {
+        return; /* G12: a former member learns of it late, and the new group has it, too */
+    }
+    if (operation->slot != 0 && operation->key < sight->key && group->has_first_state) {
+        bool is_inherited = number <= group->origin.decided && operation->slot == number;
+        operation->outcome = is_inherited ? operation->outcome : TN_LOG_OUTCOME_OPEN;
+    } else if (operation->slot != 0) {
         BROKEN("inv.P5", COMMAND " has its effect in slot %" PRIu64 " and in %" PRIu64, slot->name,
                operation->slot, number);
     }
@@ -158,7 +165,8 @@ static bool was_proposed(struct tn__log_judge *judge, const struct tn__sight *si
                command->name);
         return false;
     }
-    if (operation->outcome == TN_LOG_OUTCOME_NOT_CHOSEN) {
+    if (operation->outcome == TN_LOG_OUTCOME_NOT_CHOSEN &&
+        !tn__judged_may_be_revived(judge, tn__judged_group_of(judge, sight->key), number)) {
         BROKEN("N4", SLOT " holds command %" PRIu64 ", which was called not chosen", number,
                command->name);
     }
@@ -175,7 +183,7 @@ static struct tn__placement place_on_survivor(const struct tn__roster *first,
 }
 
 /* G8 (placement_list.h has the layout). */
-static void note_placement(struct tn__log_judge *judge, const uint8_t *bytes,
+static void note_placement(struct tn__log_judge *judge, const uint8_t *bytes, uint32_t count,
                            const struct tn__roster *roster)
 {
     uint32_t key = tn__get_u32(bytes + 4);
@@ -191,6 +199,7 @@ static void note_placement(struct tn__log_judge *judge, const uint8_t *bytes,
             tn__judged_group_of(judge, key)->configurations[0].voters = /* until it has slot 1 */
                 tn__truth_ids(roster, tn__get_u32(bytes + 12));
         }
+        tn__judge_founding(judge, key, (bytes[20] & 8U) != 0 ? tn__get_u32(bytes + count - 4) : 0);
     }
     struct tn__judged_group *group = tn__judged_group_of(judge, key);
     if (founds && group->founded_by != 0) {
@@ -209,6 +218,7 @@ static void note_placement(struct tn__log_judge *judge, const uint8_t *bytes,
     if (roster->version < judge->first.version) {
         group->placement = place_on_survivor(&judge->first, &group->placement);
     }
+    group->awaits_refounding = (bytes[20] & 4U) != 0;
     group->founded_by = founds ? roster->version : group->founded_by;
     group->placed_in = group->placed_in == 0 ? roster->version : group->placed_in;
     for (; members != 0; members &= members - 1) {
@@ -244,7 +254,7 @@ static void note_members(struct tn__log_judge *judge, const uint8_t *bytes, uint
         memcpy(judge->rosters[roster.version], roster.ids, sizeof(judge->rosters[0]));
         judge->roster = roster.version > judge->first.version ? roster : judge->first;
         if (head != 0) {
-            note_placement(judge, bytes, &roster);
+            note_placement(judge, bytes, count, &roster);
         }
     }
 }
@@ -408,7 +418,8 @@ static void see_done(struct tn__log_judge *judge, const struct tn__sight *sight,
     if (!slot->is_chosen) {
         BROKEN("inv.P4", SLOT " was acknowledged and is on no majority's disks", outcome->slot);
     }
-    if (operation->outcome == TN_LOG_OUTCOME_OPEN) { /* else an earlier try has ended */
+    bool is_taken_over = group->is_refounded && operation->key > sight->key;
+    if (operation->outcome == TN_LOG_OUTCOME_OPEN && !is_taken_over) { /* else a try has ended */
         operation->result = slot->answer;
         operation->slot = slot->effect;
         operation->key = sight->key;
@@ -508,7 +519,9 @@ void tn__judge_ended(struct tn__log_judge *judge, const struct tn__sight *sight)
         if (is_refused && !operation->is_refused) {
             BROKEN("N4", COMMAND " was refused by no slot", sight->word);
         }
-        if (error != TN_ERROR_EVICTED && operation->slot != 0) {
+        bool is_lost = operation->key != sight->key &&
+                       tn__judged_group_of(judge, tn__smaller(operation->key, sight->key))->is_refounded;
+        if (error != TN_ERROR_EVICTED && operation->slot != 0 && !is_lost) {
             BROKEN(is_refused ? "S2" : "N4", COMMAND " is refused and stands in slot %" PRIu64,
                    sight->word, operation->slot);
         }

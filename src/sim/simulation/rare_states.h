@@ -21,6 +21,7 @@ enum tn__scope {
     TN_SCOPE_VOTERS,   /* a model of the log changes the voters */
     TN_SCOPE_RECOVERY, /* a majority is lost for good */
     TN_SCOPE_SLOW,     /* a slow world with clients of logs, and trials of leaders */
+    TN_SCOPE_REPAIRS,  /* groups are recovered and restored */
     TN_SCOPE_MARKS,    /* a world with logs */
     TN_SCOPES_COUNT,
 };
@@ -54,6 +55,11 @@ enum tn__scope {
     X(DISSOLVED, GROUPS, 30, "a group is dissolved")                                               \
     X(FOUNDED_ANEW, GROUPS, 40, "a dissolved group is founded anew")                               \
     X(SUPERSEDED, GROUPS, 1, "a former member with only a promise opens such a group")             \
+    X(GROUP_RECOVERED, REPAIRS, 0, "a group begins anew with a survivor's state")                  \
+    X(GROUP_RESTORED, REPAIRS, 0, "a group begins anew with a backup")                             \
+    X(PREFIX_KEPT, REPAIRS, 0, "a survivor's first state has unconfirmed entries")                 \
+    X(FORMER_RETURNS, REPAIRS, 0, "a former member runs, and does not know of the new group")      \
+    X(STATE_KEPT, REPAIRS, 0, "a program opens a former group again with its state")               \
     X(RECOVERED, RECOVERY, 0, "a majority is lost, and the survivor is recovered")                 \
     X(NOT_RECOVERED, RECOVERY, 0, "a group is dissolved after a recovery")                         \
     X(FLIP_FOUND, STORE, 0, "a bit of a state flips, and a comparison finds it")                   \

@@ -794,6 +794,26 @@ static void draw_with_writers(const struct tn__swarm_request *request, struct tn
     writers->limit_ns = tn__random_below(&random, 3) == 2 || elects_slowly ? 20 * TN_SECOND : 0;
 }
 
+/* G12. The operator's requests have no window and no mode, so all programs use the same (G7). Busy
+ * clients leave unconfirmed entries. */
+static void draw_with_repairs(const struct tn__swarm_request *request, struct tn__swarm *swarm)
+{
+    uint64_t random = request->seed;
+    struct tn__swarm_request base = *request;
+    struct tn__world_options *world = &swarm->world;
+    base.workload = TN_WORKLOAD_MEMBERS;
+    do {
+        base.seed = tn__random_next(&random);
+        draw_options(&base, swarm);
+    } while (world->moves_groups == 0 || world->groups_count < 2 || !swarm->spares_lease_trials ||
+             swarm->losses_count > 0 || swarm->has_calm_loss ||
+             (world->nodes_count < 3 && request->nodes == 0 && request->seed % 8 != 0));
+    world->refounds = 1;
+    world->varies = 0;
+    world->level = swarm->faults.upgrades != 0 ? world->level : TN_FEATURE_LEVEL;
+    swarm->clients.think_ns = PICK(&random, 30, 100, 300) * TN_MILLISECOND;
+}
+
 /* A third of the worlds with logs get a budget of a few values, or of none. This has its own random
  * numbers, and so changes no other choice. */
 static void pick_value_budget(struct tn__world_options *world)
@@ -826,6 +846,8 @@ void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *s
         draw_with_writers(request, swarm);
     } else if (request->workload == TN_WORKLOAD_REGISTRY) {
         draw_with_registry(request, swarm);
+    } else if (request->workload == TN_WORKLOAD_REPAIRS) {
+        draw_with_repairs(request, swarm);
     } else {
         draw_options(request, swarm);
     }
@@ -850,6 +872,7 @@ uint32_t tn__swarm_scopes(const struct tn__swarm *swarm)
            has_model << TN_SCOPE_VOTERS | world->changes << TN_SCOPE_MEMBERS |
            world->has_witnesses << TN_SCOPE_WITNESSES | world->moves_groups << TN_SCOPE_GROUPS |
            swarm->faults.upgrades << TN_SCOPE_UPGRADES | swarm->faults.retimes << TN_SCOPE_TIMES |
+           world->refounds << TN_SCOPE_REPAIRS |
            world->store << TN_SCOPE_STORE | (uint32_t)(world->groups_count > 0) << TN_SCOPE_MARKS;
 }
 

@@ -27,6 +27,7 @@ enum tn__workload {
     TN_WORKLOAD_DAY,      /* the same with a write a second, and a judge of the disks */
     TN_WORKLOAD_WRITES,   /* etcd's server, with the client of once-only writes */
     TN_WORKLOAD_REGISTRY, /* etcd's server, with the client's registrations and watches */
+    TN_WORKLOAD_REPAIRS,  /* groups that move, with `tenure groups recover` and `restore` */
 };
 
 static inline bool tn__workload_is_calm(enum tn__workload workload)

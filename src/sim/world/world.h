@@ -123,6 +123,7 @@ struct tn__world_options {
     uint32_t witnesses_count; /* so many of the first members are, the last ones */
     uint64_t witness_bytes;   /* X5: the bound of their logs; 0: it is never reached */
     uint32_t moves_groups;    /* 1: with `changes`; groups get members of their own */
+    uint32_t refounds;        /* 1: with that; the operator recovers and restores groups (G12) */
     char founders[TN_WORLD_GROUPS_MAX][2 * TN_WORLD_NODES_MAX]; /* of each group; "": all */
     struct tn_log_options log;     /* what all machines have in common: window, durations */
     struct tn_lease_options lease; /* likewise: tables, drift; no tables: no leases */
@@ -268,6 +269,9 @@ enum tn__sight_kind {
     TN_SIGHT_GROUP_WAITS,  /* obstacle, or none; group */
     TN_SIGHT_OBSTACLE,     /* obstacle of a refusal or a time-out; order, unless a node joins */
     TN_SIGHT_FOUNDED_ANEW, /* group: the process is the first that knows this key */
+    /* G12: the process stores a first state. group: the key that it is of; word: its id; origins:
+     * one, with what the member has of that key. */
+    TN_SIGHT_FIRST_STATE,
     TN_SIGHT_LOCK_NOTE,    /* note: one of lease_forward.h arrives; word: its sender's id */
     TN_SIGHT_FAULT,        /* text: a lasting or imposed fault of the process begins or ends */
     /* G4: a new cluster begins from the directory of the process, while all processes are down.

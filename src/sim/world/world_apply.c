@@ -15,6 +15,7 @@
 #include "node/replica/durable/foreign_state.h"
 #include "sim/world/world_digests.h"
 #include "sim/world/world_internal.h"
+#include "sim/world/world_refounding.h"
 
 /* The zeros that follow the registers in a checkpoint are written and read in such pieces. */
 #define ZEROS_BYTES 8192U
@@ -203,6 +204,7 @@ static bool work_on_disk(struct tn__world_group *group)
     struct tn__world_process *process = group->process;
     struct tn__sim_disk_plan faults;
     if (tn__executor_has_work(group->executor)) {
+        tn__sim_show_first_state(group);
         (void)tn__sim_when(process, TN_JOB_SAVE, process->world->now, &faults);
         tn__sim_disk_arm(process->data.disk, &faults);
         (void)tn__executor_work(group->executor, process->world->now);

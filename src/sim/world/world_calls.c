@@ -306,6 +306,9 @@ bool tn__world_settle_group(struct tn__world *world, uint32_t index, uint32_t ke
     if (found > world->keys[which]) {
         return true; /* it is deleted, maybe since before the last start */
     }
+    if (tn__sim_store_retire(group)) {
+        return false;
+    }
     if (deletes && found == key &&
         tn__repair_delete_group(process->replica, &process->recovery, which, &record) == TN_OK) {
         tn__sim_store_append(process, &record, NULL);

@@ -143,6 +143,8 @@ int tn__sim_store_open(struct tn__world_process *process, char *why, size_t why_
 /* Make the log machine and the executor of a group of what the log has. Errors: those of the disk.
  */
 int tn__sim_store_open_group(struct tn__world_group *group);
+/* tn__sim_retire() with the log of the process. */
+bool tn__sim_store_retire(struct tn__world_group *group);
 void tn__sim_store_close(struct tn__world_process *process);
 void tn__sim_store_append(struct tn__world_process *process, const struct tn_log_record *record,
                           const struct tn_log_entry *entries);

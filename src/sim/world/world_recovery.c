@@ -15,7 +15,7 @@
 #include "sim/world/world_date.h"
 #include "sim/world/world_internal.h"
 #include "node/start/founding.h"
-#include "node/start/restored_group.h"
+#include "node/replica/durable/restored_group.h"
 #include "paxos/disk/machine_files.h"
 #include "paxos/disk/recovery_ceiling.h"
 
@@ -296,7 +296,7 @@ static uint64_t restore_group(const struct tn__world *world, const struct tn__no
     uint64_t slot = head.slot;
     head.slot += world->options.store == 0 ? TN_RESTORE_SKIPPED_SLOTS : 0;
     tn_assert(tn__checkpoint_create(&to, &place, &head) == TN_OK);
-    tn_assert(tn__restored_group_convert(from, to, &file->record.members) == TN_OK);
+    tn_assert(tn__restored_group_convert(from, to, &file->record.members, false) == TN_OK);
     tn_assert(world->options.store != 0 || tn__files_mark_restore(&place, &head) == TN_OK);
     tn__checkpoint_close(to);
     tn__checkpoint_close(from);

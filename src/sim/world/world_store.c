@@ -8,15 +8,18 @@
 #include <string.h>
 
 #include "common/base/assert.h"
+#include "common/base/numbers.h"
 #include "sim/check/growing_array.h"
 #include "node/replica/durable/leftovers.h"
 #include "node/replica/durable/prefix_cut.h"
 #include "node/replica/durable/repair.h"
 #include "node/replica/durable/replica_budget.h"
 #include "node/replica/durable/replica_space.h"
+#include "node/replica/durable/retirement.h"
 #include "sim/judges/allowances.h"
 #include "sim/world/world_date.h"
 #include "sim/world/world_internal.h"
+#include "sim/world/world_refounding.h"
 
 /* Tables never change in a world. */
 static const char table_names[TN_TABLES_MAX][TN_NAME_BYTES_MAX + 1] = {"a", "b", "c", "d",
@@ -153,6 +156,11 @@ static int show_found(const struct tn__opening *opening)
         count += error == TN_OK;
         error = error == TN_ERROR_NOT_FOUND ? TN_OK : error;
     }
+    if (error == TN_OK && process->world->options.refounds != 0 && opening->state.slot != 0) {
+        uint64_t last = count > 0 ? entries[count - 1].slot : 0;
+        error = tn__sim_read_prefix(group, tn__larger(last, opening->recovered.committed), &entries,
+                                    &count);
+    }
     if (error == TN_OK) {
         TN__TELL(process, .kind = TN_SIGHT_RECOVERED, .group = group->key,
                  .word = process->restart_word, .recovered = &opening->recovered,
@@ -224,6 +232,22 @@ int tn__sim_store_open_group(struct tn__world_group *group)
     process->stray_groups &= ~(1U << group->index);
     process->stray_groups |= opening.refusal == TN_OPENING_STRAY_FILES ? 1U << group->index : 0;
     return error;
+}
+
+static int read_former(void *process, uint32_t key, uint64_t slot,
+                       const struct tn_log_entry **entry, const void **bytes)
+{
+    return read_entry(process, key, slot, entry, bytes);
+}
+
+bool tn__sim_store_retire(struct tn__world_group *group)
+{
+    const struct tn__checkpoint_place place = tn__sim_checkpoint_place(group->process);
+    const struct tn__recovery_source source = {.context = group->process,
+                                               .read = read_former,
+                                               .place = &place,
+                                               .self = group->process->member};
+    return tn__sim_retire(group, &source);
 }
 
 #define ALIGNMENT 4096U
@@ -298,7 +322,10 @@ static int open_log(struct tn__world_process *process, char *why, size_t why_siz
     }
     if (error == TN_OK) {
         const struct tn__checkpoint_place place = tn__sim_checkpoint_place(process);
-        error = tn__survivor_mark_groups(&process->recovery, &record->members, &place);
+        error = tn__retirement_find_ends(&process->recovery, &place);
+        error = error == TN_OK
+                    ? tn__survivor_mark_groups(&process->recovery, &record->members, &place)
+                    : error;
     }
     for (uint32_t g = 0; g < world->options.groups_count && error == TN_OK; g++) {
         const struct tn__recovery_group *found = process->recovery.groups[g];

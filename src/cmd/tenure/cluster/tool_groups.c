@@ -13,6 +13,7 @@
 #include "cmd/common/cmd_table.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/cluster/tool_changes.h"
+#include "cmd/tenure/cluster/tool_refound.h"
 #include "node/runtime/node_front.h"
 #include "common/os/clock.h"
 
@@ -69,7 +70,8 @@ static bool lacks_quorum(const json_t *group)
 
 static const char *state_of(const json_t *group)
 {
-    return json_array_size(json_object_get(group, "members")) == 0 ? "dissolved"
+    return tn__json_flag(group, "repairing")                       ? "repairing"
+           : json_array_size(json_object_get(group, "members")) == 0 ? "dissolved"
            : lacks_quorum(group)                                   ? "no quorum"
            : !tn__json_flag(group, "settled")                      ? "changing"
            : !is_open_at_majority(group)                           ? "not open"
@@ -363,11 +365,37 @@ static int change_by_verb(struct tn__tool *tool, const struct verb *verb, uint32
     return status;
 }
 
+/* `path` is NULL for a recovery. */
+static int refound_group(struct tn__tool *tool, uint32_t id, const char *path)
+{
+    json_t *group = NULL;
+    int status = tn__tool_refound(tool, id, path, &group);
+    if (status == TN_CMD_DONE) {
+        print_changed(tool, group);
+    }
+    return status;
+}
+
+static bool has_option_of_refounding(const struct tn__flags *options)
+{
+    return tn__flag_given(options, "from") || tn__flag_given(options, "members") ||
+           tn__flag_given(options, "gone") || tn__flag_given(options, "again");
+}
+
 int tn__tool_groups(struct tn__tool *tool)
 {
     uint32_t count = tool->options.arguments_count;
     const char *const *arguments = (const char *const *)tool->options.arguments;
     uint32_t group = 0;
+    if (count >= 2 && count <= 3 && strcmp(arguments[0], count == 2 ? "recover" : "restore") == 0 &&
+        tn__tool_parse_group(arguments[1], &group)) {
+        return refound_group(tool, group, count == 3 ? arguments[2] : NULL);
+    }
+    if (has_option_of_refounding(&tool->options)) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                             "--from, --members, --gone and --again are only for tenure groups "
+                             "recover GROUP, and tenure groups restore GROUP FILE");
+    }
     if (count == 0 || (count == 1 && tn__tool_parse_group(arguments[0], &group))) {
         return show_groups(tool, group, count == 1);
     }
@@ -386,6 +414,6 @@ int tn__tool_groups(struct tn__tool *tool)
     return tn__tool_fail(
         tool, TN_CMD_USAGE, "usage",
         "write: tenure groups [GROUP], tenure groups found|add|remove GROUP "
-        "MEMBERS, tenure groups replace GROUP OLD NEW, or tenure groups cancel|dissolve "
-        "GROUP. GROUP is a number, and MEMBERS are names with commas: a,b,c");
+        "MEMBERS, tenure groups replace GROUP OLD NEW, tenure groups cancel|dissolve|recover "
+        "GROUP, or tenure groups restore GROUP FILE. GROUP is a number, and MEMBERS are names with commas: a,b,c");
 }

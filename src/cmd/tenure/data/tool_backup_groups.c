@@ -190,8 +190,10 @@ static int find_groups(struct tn__tool *tool, uint8_t presence[TN_GROUP_ID_MAX +
     for (size_t i = 0; i < json_array_size(groups); i++) {
         const json_t *group = json_array_get(groups, i);
         presence[(uint16_t)tn__json_number(group, "group", 0)] =
-            json_array_size(json_object_get(group, "members")) > 0 ? TN_GROUP_PRESENT
-                                                                   : TN_GROUP_DISSOLVED;
+            json_array_size(json_object_get(group, "members")) > 0 ||
+                    tn__json_flag(group, "repairing")
+                ? TN_GROUP_PRESENT
+                : TN_GROUP_DISSOLVED;
     }
     json_decref(groups);
     return status;

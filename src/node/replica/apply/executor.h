@@ -85,6 +85,7 @@
 #include "node/replica/apply/payload.h"
 #include "node/replica/apply/pending_writes.h"
 #include "node/replica/apply/replay.h"
+#include "node/replica/durable/first_state.h"
 #include "node/replica/durable/positions.h"
 #include "node/replica/apply/system_state.h"
 #include "node/replica/durable/transfer.h"
@@ -254,6 +255,14 @@ struct tn__executor_files {
     char failure[TN_WHY_BYTES_MAX + 1]; /* which machine has failed the last export, and why */
 };
 
+/* G12: the executor stores its state as the first one of the next key (executor_first_state.c). */
+struct tn__executor_first_state {
+    _Atomic uint32_t job; /* enum tn__transfer_job */
+    int error;            /* DONE. TN_ERROR_BUSY: the executor was not at rest at `slot` */
+    uint64_t slot;
+    struct tn__first_state state; /* the executor frees its prefix */
+};
+
 /* What each commit and each execution reads stands together, at the beginning (sweep.h). */
 struct tn__executor {
     struct tn__executor_options options;
@@ -315,6 +324,7 @@ struct tn__executor {
     struct tn__checkpoints checkpoints; /* of its owner at the time */
     struct tn__transfer transfer;       /* likewise */
     struct tn__executor_files files;
+    struct tn__executor_first_state first;
     struct tn__positions positions;
     struct tn__executor_digest digest;
     struct tn__state_check check; /* the loop's */
@@ -550,6 +560,15 @@ uint32_t tn__executor_missing_machine(const struct tn__executor *executor);
 struct tn__executor_item *tn__executor_look(struct tn__executor *executor, uint32_t ahead);
 
 /* ---- Shared by executor*.c ------------------------------------------------------------------- */
+
+/* Store the state at `slot` in the directory `to` [executor]. Errors: TN_ERROR_BUSY; those of
+ * tn__executor_export() and tn__first_state_store(). */
+int tn__executor_export_first_state(struct tn__executor *executor, uint64_t slot,
+                                    const struct tn__checkpoint_place *to,
+                                    const struct tn__first_state *state);
+/* Do that as the job of `first`. */
+void tn__executor_store_first_state(struct tn__executor *executor);
+void tn__executor_free_prefix(struct tn__executor *executor);
 
 /* Halt, and have the loop look. The first reason stays [any]. */
 void tn__executor_halt(struct tn__executor *executor, enum tn_halt reason);

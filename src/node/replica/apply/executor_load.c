@@ -150,7 +150,8 @@ bool tn__executor_has_work(const struct tn__executor *executor)
 {
     return tn__transfer_has_work(&executor->transfer) || is_to_load(executor) ||
            tn__executor_has_position(executor) || atomic_load(&executor->removes) ||
-           atomic_load(&executor->files.backup) == TN_BACKUP_PIN_DONE;
+           atomic_load(&executor->files.backup) == TN_BACKUP_PIN_DONE ||
+           atomic_load(&executor->first.job) == TN_TRANSFER_GIVEN;
 }
 
 tn_time tn__executor_work(struct tn__executor *executor, tn_time now)
@@ -165,6 +166,9 @@ tn_time tn__executor_work(struct tn__executor *executor, tn_time now)
     }
     if (atomic_load_explicit(&executor->removes, memory_order_acquire)) {
         tn__executor_remove_checkpoint(executor);
+    }
+    if (atomic_load(&executor->first.job) == TN_TRANSFER_GIVEN) {
+        tn__executor_store_first_state(executor);
     }
     if (!is_to_load(executor)) {
         return 0;

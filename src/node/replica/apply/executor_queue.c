@@ -218,6 +218,7 @@ void tn__executor_free(struct tn__executor *executor)
     }
     tn__system_state_free(&executor->state);
     tn__skipped_slots_free(&executor->skipped, &executor->options.memory);
+    tn__executor_free_prefix(executor);
     if (executor->reply.bytes != NULL) {
         (void)allocate_block(executor, executor->reply.bytes, 0);
     }

@@ -2,6 +2,7 @@
 #include "node/replica/durable/group_marks.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "common/base/bytes.h"
 #include "common/node_base/group_keys.h"
@@ -21,9 +22,21 @@ static struct group_mark_name name_group_mark(enum tn__group_mark mark, uint32_t
         tn__checkpoint_name(name.text, key, ".loss");
     } else {
         snprintf(name.text, sizeof(name.text), "%08x.%s", (unsigned)(key & TN_GROUP_ID_MAX),
-                 mark == TN_GROUP_MARK_FOREIGN ? "ahead" : "origin");
+                 mark == TN_GROUP_MARK_FOREIGN  ? "ahead"
+                 : mark == TN_GROUP_MARK_ORIGIN ? "origin"
+                 : mark == TN_GROUP_MARK_ENDED  ? "ended"
+                                                : "refounded");
     }
     return name;
+}
+
+bool tn__group_mark_is_ended(const char *name, uint32_t *id)
+{
+    *id = 0;
+    for (uint32_t i = 0; i < 8 && name[i] != '\0'; i++) {
+        *id = *id << 4 | ((uint32_t)(name[i] >= 'a' ? name[i] - 'a' + 10 : name[i]) & 15U);
+    }
+    return strcmp(name, name_group_mark(TN_GROUP_MARK_ENDED, *id).text) == 0;
 }
 
 int tn__group_mark_write(const struct tn__checkpoint_place *place, enum tn__group_mark mark,

@@ -11,6 +11,8 @@ enum tn__group_mark {
     TN_GROUP_MARK_FOREIGN,   /* foreign_state.h */
     TN_GROUP_MARK_ORIGIN,    /* likewise; it has another number in place of a slot */
     TN_GROUP_MARK_LOSS,      /* the program has accepted a loss (apply/cluster_tag.h) */
+    TN_GROUP_MARK_ENDED,     /* retirement.h; these two have other numbers, too */
+    TN_GROUP_MARK_REFOUNDED,
 };
 
 /* Make the mark durable. `slot` 0: the file is empty. */
@@ -20,6 +22,9 @@ int tn__group_mark_write(const struct tn__checkpoint_place *place, enum tn__grou
 /* TN_ERROR_NOT_FOUND: the group has no such mark. */
 int tn__group_mark_read(const struct tn__checkpoint_place *place, enum tn__group_mark mark,
                         uint32_t key, uint64_t *slot);
+
+/* Is this the file of a TN_GROUP_MARK_ENDED? Then `*id` gets its group. */
+bool tn__group_mark_is_ended(const char *name, uint32_t *id);
 
 /* Remove the mark durably, if it exists. */
 int tn__group_mark_remove(const struct tn__checkpoint_place *place, enum tn__group_mark mark,

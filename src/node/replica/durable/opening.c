@@ -9,8 +9,10 @@
 #include "common/base/numbers.h"
 #include "node/convert/former_groups.h"
 #include "node/replica/apply/log_envelope.h"
+#include "node/replica/durable/first_state.h"
 #include "node/replica/durable/foreign_state.h"
 #include "node/replica/durable/group_marks.h"
+#include "node/replica/durable/retirement.h"
 #include "node/replica/apply/once_id.h"
 
 /* ---- The checkpoint -------------------------------------------------------------------------- */
@@ -52,7 +54,10 @@ int tn__opening_begin(struct tn__opening *opening, char *why, size_t why_size)
             roster, is_first ? TN_FIRST_FOUNDERS : tn__recovery_first(found, roster->founded),
             &opening->log);
     }
-    int error = tn_log_options_complete(&opening->log, why, why_size);
+    struct tn__refounded next;
+    int error = tn__retirement_find_refounding(&checkpoints->place, opening->log.group, &next);
+    opening->is_former = next.key > found->key;
+    error = error == TN_OK ? tn_log_options_complete(&opening->log, why, why_size) : error;
     return error == TN_OK ? open_group_checkpoint(opening, why, why_size) : error;
 }
 
@@ -231,8 +236,11 @@ int tn__opening_recover(struct tn__opening *opening, void *memory, tn_time now)
     forget_assumed_founders(opening);
     struct tn_log *log = tn_log_init(memory, &opening->log, &opening->recovered, now);
     error = opening->watch != NULL ? opening->watch(opening) : TN_OK;
-    return error == TN_OK ? tn__recovery_fill(opening->found, source, &opening->recovered, log)
-                          : error;
+    error = error == TN_OK ? tn__recovery_fill(opening->found, source, &opening->recovered, log)
+                           : error;
+    return error == TN_OK
+               ? tn__first_state_fill(opening->found, source, opening->recovered.committed, log)
+               : error;
 }
 
 /* ---- The machines ---------------------------------------------------------------------------- */
@@ -363,6 +371,10 @@ static int start_executor(struct tn__opening *opening, uint64_t committed,
     if (error == TN_OK && options->is_witness) {
         tn__executor_reserve_position(*executor);
     }
+    if (error == TN_OK && opening->is_former && !options->is_witness) { /* G12.left */
+        tn__executor_halt(*executor, TN_HALT_LEFT);
+        return TN_OK;
+    }
     error = error == TN_OK ? check_own_states(opening, *executor) : error;
     return error == TN_OK ? load_opened_machines(opening, *executor) : error;
 }
@@ -432,7 +444,8 @@ int tn__opening_start(struct tn__opening *opening, struct tn__executor **executo
     if (opening->recovered.damaged != 0) { /* G10: also a log that was deleted when it left */
         opening->log_end = tn__larger(opening->log_end, opening->recovered.damaged_upto);
     }
-    if (error == TN_OK && (*executor)->covered_most > opening->log_end && is_only_member(opening)) {
+    if (error == TN_OK && (*executor)->covered_most > opening->log_end && is_only_member(opening) &&
+        !opening->is_former) {
         return refuse_machine(opening, TN_OPENING_AHEAD_ALONE, *executor,
                               tn__foreign_state_machine(*executor));
     }
@@ -623,7 +636,7 @@ int tn__opening_resume(struct tn__opening *opening, struct tn__executor **execut
         opening->refusal = TN_OPENING_NOT_ALONE;
         return TN_ERROR_INVALID;
     }
-    return is_due && has_covered_machine(&opening->executor)
+    return is_due && !opening->is_former && has_covered_machine(&opening->executor)
                ? resume_survivor(opening, executor, why, why_size)
                : TN_OK;
 }

@@ -47,6 +47,7 @@ struct tn__opening {
     struct tn__system_state state;
     bool has_state; /* the opening still owns `state`; later the executor does */
     struct tn_log_recovered recovered;
+    bool is_former; /* G12: a later key is refounded, so the executor begins halted */
     bool is_marked; /* by tn__survivor_mark_groups() */
     struct tn__survival survival;
     uint64_t given[TN_MACHINES_MAX]; /* the last slot that each machine has got by `survival` */

@@ -47,6 +47,8 @@ void tn__recovery_free(struct tn__recovery *recovery)
         }
     }
     release_block(recovery, (void *)recovery->groups);
+    release_block(recovery, recovery->first_keys);
+    recovery->first_keys = NULL;
     recovery->groups = NULL;
     recovery->first = NULL;
     recovery->groups_count = 0;
@@ -533,8 +535,8 @@ static int find_last_kept(const struct tn__recovery_group *group,
     return error;
 }
 
-static int restore_entry(const struct tn__recovery_source *source, struct tn_log *log,
-                         const struct tn_log_entry *entry, const void *bytes)
+int tn__recovery_restore_entry(const struct tn__recovery_source *source, struct tn_log *log,
+                               const struct tn_log_entry *entry, const void *bytes)
 {
     struct tn_log_entry copy = *entry;
     copy.value.handle = 0;
@@ -574,7 +576,7 @@ int tn__recovery_fill(const struct tn__recovery_group *group,
             tn_assert(entry->slot == slot);
             const struct tn_log_entry no_op = {
                 .slot = slot, .ballot = entry->ballot, .value.kind = TN_LOG_VALUE_NOOP};
-            error = restore_entry(source, log, slot <= kept ? entry : &no_op, bytes);
+            error = tn__recovery_restore_entry(source, log, slot <= kept ? entry : &no_op, bytes);
         } else if (error == TN_ERROR_NOT_FOUND) {
             error = 0; /* a hole: nothing was accepted there, or it is lost (W3) */
         }
@@ -648,6 +650,16 @@ int tn__recovery_settle(struct tn__recovery *recovery, uint32_t id, enum tn__log
     return 0;
 }
 
+void tn__recovery_leave_key(struct tn__recovery_group *group, uint32_t next_key,
+                            struct tn_log_record *record)
+{
+    tn_assert(group->next_key == 0 && group->unwritten == 0 && next_key > group->key);
+    group->next_key = next_key;
+    group->unwritten = 1;
+    *record = (struct tn_log_record){
+        .group = group->next_key, .kind = TN_LOG_RECORD_PROMISE, .write = group->unwritten};
+}
+
 int tn__recovery_delete(struct tn__recovery *recovery, uint32_t id, struct tn_log_record *record)
 {
     struct tn__recovery_group *group = recovery->groups[id];
@@ -657,10 +669,6 @@ int tn__recovery_delete(struct tn__recovery *recovery, uint32_t id, struct tn_lo
     if (group->key >= UINT32_MAX - 2 * TN_GROUP_KEY_STEP) {
         return TN_ERROR_FULL;
     }
-    tn_assert(group->next_key == 0 && group->unwritten == 0);
-    group->next_key = group->key + TN_GROUP_KEY_STEP;
-    group->unwritten = 1;
-    *record = (struct tn_log_record){
-        .group = group->next_key, .kind = TN_LOG_RECORD_PROMISE, .write = group->unwritten};
+    tn__recovery_leave_key(group, group->key + TN_GROUP_KEY_STEP, record);
     return 0;
 }

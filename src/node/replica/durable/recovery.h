@@ -69,6 +69,8 @@ struct tn__recovery {
     struct tn__recovery_group *first;   /* the same groups as a list */
     uint32_t groups_count;
     const struct tn__wal_report *report;
+    /* G12, by id: all lower keys were ended before this start (retirement.h). NULL: none was. */
+    uint32_t *first_keys;
     /* W3: in some group, in this run or an earlier one. An opening sets it, on any thread. */
     _Atomic bool has_accepted_loss;
 };
@@ -138,6 +140,10 @@ int tn__recovery_fill(const struct tn__recovery_group *group,
                       const struct tn__recovery_source *source,
                       const struct tn_log_recovered *recovered, struct tn_log *log);
 
+/* One step of that. Errors: TN_ERROR_NO_MEMORY. */
+int tn__recovery_restore_entry(const struct tn__recovery_source *source, struct tn_log *log,
+                               const struct tn_log_entry *entry, const void *bytes);
+
 /* ---- Closed groups --------------------------------------------------------------------------- */
 
 /* A member that has deleted a group has forgotten what it promised and accepted there. If it voted
@@ -172,5 +178,8 @@ int tn__recovery_settle(struct tn__recovery *recovery, uint32_t id, enum tn__log
 /* Delete a group that is settled: write *record, then settle it again. Errors: TN_ERROR_NOT_FOUND
  * (nothing is known of the group), TN_ERROR_FULL (no key is left). */
 int tn__recovery_delete(struct tn__recovery *recovery, uint32_t id, struct tn_log_record *record);
+/* The same for any later key, also if nothing is known of the group. */
+void tn__recovery_leave_key(struct tn__recovery_group *group, uint32_t next_key,
+                            struct tn_log_record *record);
 
 #endif

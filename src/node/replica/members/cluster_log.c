@@ -3,6 +3,7 @@
 
 #include "common/base/bytes.h"
 #include "common/node_base/feature_level.h"
+#include "node/replica/durable/retirement.h"
 
 /* ---- Decisions about groups ------------------------------------------------------------------ */
 
@@ -197,8 +198,25 @@ static struct tn__group_decision *new_placement(const struct tn__memory *memory,
                                                .voters = placement->voters,
                                                .learners = placement->members & ~placement->voters,
                                                .window_slots = value->window_slots,
-                                               .mode = value->mode};
+                                               .mode = value->mode,
+                                               .state_id = value->state_id};
     return decision;
+}
+
+/* G12.refused, G12.left: the mark is durable before the loop gets the decision. */
+static int mark_placement(const struct tn__cluster_log *cluster_log,
+                          const struct tn__placement_value *value)
+{
+    const struct tn__placement *placement = &value->placement;
+    if (value->state_id != 0) {
+        const struct tn__refounded refounded = {.key = placement->key,
+                                                .source = (uint32_t)__builtin_ctz(placement->voters),
+                                                .state_id = value->state_id};
+        return tn__retirement_mark_refounding(cluster_log->place, refounded);
+    }
+    return placement->awaits_refounding != 0
+               ? tn__retirement_mark_end(cluster_log->place, placement->key)
+               : TN_OK;
 }
 
 /* A roster whose version is not a later one is void: another change was decided first. The loop
@@ -209,6 +227,7 @@ static int execute_roster(struct tn__cluster_log *cluster_log, const uint8_t *by
     const struct tn__memory *memory = cluster_log->memory;
     struct tn__placement_value value;
     size_t head = tn__placement_value_read(bytes, count, &value) ? TN_PLACEMENT_VALUE_BYTES : 0;
+    count -= head != 0 ? tn__placement_value_end_bytes(&value) : 0;
     struct tn__roster *roster = memory->allocate(memory->context, NULL, sizeof(*roster));
     if (roster == NULL) {
         return TN_EXECUTE_RETRY;
@@ -218,7 +237,9 @@ static int execute_roster(struct tn__cluster_log *cluster_log, const uint8_t *by
     uint32_t version = value.placement.version = is_roster ? roster->version : 0;
     bool is_void = version <= cluster_log->decided;
     struct tn__group_decision *decision =
-        head != 0 && !is_void ? new_placement(memory, &value) : NULL;
+        head != 0 && !is_void && mark_placement(cluster_log, &value) == TN_OK
+            ? new_placement(memory, &value)
+            : NULL;
     if (is_void || (head != 0 && decision == NULL)) {
         (void)memory->allocate(memory->context, roster, 0);
         return !is_roster ? TN_EXECUTE_UNKNOWN : is_void ? TN_EXECUTED : TN_EXECUTE_RETRY;

@@ -11,7 +11,7 @@ bool tn__deletion_is_allowed(const struct tn__placement *placement, uint32_t key
 
 bool tn__deletion_holds_up(const struct tn__placement *placement, uint32_t key)
 {
-    return placement->key < key && placement->members != 0;
+    return placement->key < key && (placement->members != 0 || placement->awaits_refounding != 0);
 }
 
 /* A member that is away reports nothing, but has left a placed group if it has deleted it. A voter

@@ -103,12 +103,44 @@ void tn__group_table_apply(struct tn__group_table *table, const struct tn__group
             entry->founding = decision->founding;
         }
         if (decision->placement.version != 0) {
+            if (entry->placement.version == 0 || entry->placement.members != 0) {
+                entry->former = entry->placement;
+            }
             entry->placement = decision->placement;
+            entry->is_ended = entry->is_ended || decision->placement.awaits_refounding != 0;
         }
     }
 }
 
 /* ---- Lookups --------------------------------------------------------------------------------- */
+
+struct tn__group_entry *tn__group_table_find(struct tn__group_table *table, uint32_t key)
+{
+    const struct tn__group_entry *entry = find_entry(table, key);
+    return entry != NULL ? &table->entries[entry - table->entries] : NULL;
+}
+
+bool tn__group_table_has_ended(const struct tn__group_table *table, uint32_t key)
+{
+    uint32_t at = count_below(table, sort_key(key) | UINT32_MAX);
+    for (; at > 0 && sort_key(table->entries[at - 1].key) >= sort_key(key); at--) {
+        if (table->entries[at - 1].is_ended) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const struct tn__founding *tn__refounding_after(const struct tn__group_table *table, uint32_t key)
+{
+    uint32_t at = count_below(table, sort_key(key) | UINT32_MAX);
+    for (; at > 0 && sort_key(table->entries[at - 1].key) > sort_key(key); at--) {
+        if (table->entries[at - 1].founding.state_id != 0) {
+            return &table->entries[at - 1].founding;
+        }
+    }
+    return NULL;
+}
 
 const struct tn__founding *tn__founding_of(const struct tn__group_table *table, uint32_t key)
 {

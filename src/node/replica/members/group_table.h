@@ -15,7 +15,11 @@ struct tn__founding {
     tn_member_set learners;
     uint16_t window_slots; /* G7; 0: each member takes window and mode from its options */
     uint8_t mode;
+    uint32_t state_id; /* G12: of the first state, which the only voter has; 0: there is none */
 };
+
+/* The ballot of slot 1, and of a first state's entries. It is below all that a proposer can have. */
+#define TN_FOUNDING_BALLOT ((struct tn_log_ballot){.node = 1})
 
 /* One value of the cluster log. It founds groups, places one, or does both. */
 struct tn__group_decision {
@@ -33,6 +37,12 @@ struct tn__group_entry {
     bool is_founded;
     struct tn__founding founding;
     struct tn__placement placement; /* as decided. Version 0: the group is on all members */
+    struct tn__placement former;    /* if it is dissolved: the placement before that */
+    bool is_ended;                  /* G12: a placement has awaited a refounding */
+    /* What this member has done for a refounding of this key, since its start. */
+    uint32_t stored_id;      /* of the last first state that it has stored; 0: none */
+    tn_member_set confirmed; /* these members have confirmed the end, */
+    uint32_t confirmed_in;   /* by their places in the roster of this version */
 };
 
 /* The entries are sorted by id, and those of one id by key. A NULL pointer is an empty table. */
@@ -58,6 +68,15 @@ void tn__group_table_free(struct tn__group_table *table, const struct tn__memory
  * A placed group needs no such check, as each placement voids the proposals that lack it. */
 void tn__group_table_apply(struct tn__group_table *table,
                            const struct tn__group_decision *decision);
+
+/* The entry of a key, valid until the table changes. NULL: there is none. */
+struct tn__group_entry *tn__group_table_find(struct tn__group_table *table, uint32_t key);
+
+/* G12: was this key ended for a refounding, or a later one of its id? */
+bool tn__group_table_has_ended(const struct tn__group_table *table, uint32_t key);
+
+/* G12: the newest founding with a first state, among the later keys of this id. NULL: none. */
+const struct tn__founding *tn__refounding_after(const struct tn__group_table *table, uint32_t key);
 
 /* The founding of a group, valid until the table changes. NULL: there is none. */
 const struct tn__founding *tn__founding_of(const struct tn__group_table *table, uint32_t key);

@@ -180,12 +180,15 @@ void tn__members_recover(const struct tn__roster *from, uint32_t place, uint64_t
 
 #define TN_LEVEL_VALUE_BYTES 12U
 
+struct tn__checkpoint_place;
+
 struct tn__cluster_log {
     uint32_t version;         /* of the newest roster that this node knew or has executed */
     _Atomic uint32_t decided; /* of the newest roster in the log, also of before a recovery */
     uint32_t known;           /* the highest feature level that this program knows */
     _Atomic uint32_t level;   /* the highest that was decided since the loop has looked; 0: none */
     const struct tn__memory *memory;
+    const struct tn__checkpoint_place *place; /* G12: for marks; that of the log's executor */
     _Atomic(struct tn__roster *) news;
     _Atomic(struct tn__group_decision *) decisions; /* the newest first */
 };

@@ -106,7 +106,7 @@ static struct wording in_group(enum tn__obstacle_kind kind)
             "& has no quorum without @",
             "Bring that member back with its data, or try another missing voter: "
             "see tenure status. If they are lost for good, not only cut off: "
-            "tenure groups dissolve #"};
+            "tenure groups recover #, or tenure groups dissolve #"};
     case TN_OBSTACLE_CLOSED:
         return (struct wording){
             "& is not open at @",

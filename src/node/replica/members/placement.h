@@ -31,6 +31,7 @@ struct tn__placement {
     tn_member_set leaving;
     /* 1: the group's log uses these members, and they have stored that (J10). */
     uint32_t is_followed;
+    uint32_t awaits_refounding; /* 1: it is dissolved for that (refounding.h) */
 };
 
 /* A group that follows the roster, as a placement of version 0. */

@@ -6,6 +6,8 @@
 #define PLACEMENT_MARK 0xfffe0000U
 #define PLACEMENT_FOUNDS 1U
 #define PLACEMENT_FOLLOWED 2U
+#define PLACEMENT_AWAITS_REFOUNDING 4U
+#define PLACEMENT_HAS_STATE 8U
 
 void tn__placement_value_write(uint8_t bytes[TN_PLACEMENT_VALUE_BYTES],
                                const struct tn__placement_value *value)
@@ -17,7 +19,9 @@ void tn__placement_value_write(uint8_t bytes[TN_PLACEMENT_VALUE_BYTES],
     tn__put_u32(bytes + 12, placement->voters);
     tn__put_u32(bytes + 16, placement->leaving);
     bytes[20] = (value->founds ? PLACEMENT_FOUNDS : 0) |
-                (placement->is_followed != 0 ? PLACEMENT_FOLLOWED : 0);
+                (placement->is_followed != 0 ? PLACEMENT_FOLLOWED : 0) |
+                (placement->awaits_refounding != 0 ? PLACEMENT_AWAITS_REFOUNDING : 0) |
+                (value->state_id != 0 ? PLACEMENT_HAS_STATE : 0);
     bytes[21] = value->mode;
     tn__put_u16(bytes + 22, value->window_slots);
 }
@@ -36,7 +40,13 @@ bool tn__placement_value_read(const uint8_t *bytes, size_t count, struct tn__pla
                                           .founds = (bytes[20] & PLACEMENT_FOUNDS) != 0,
                                           .mode = bytes[21],
                                           .window_slots = tn__get_u16(bytes + 22)};
-    return bytes[20] <= (PLACEMENT_FOUNDS | PLACEMENT_FOLLOWED) &&
+    if (bytes[20] == PLACEMENT_AWAITS_REFOUNDING) {
+        value->placement.awaits_refounding = placement.members == 0;
+    } else if (bytes[20] == (PLACEMENT_FOUNDS | PLACEMENT_HAS_STATE)) {
+        value->state_id = tn__get_u32(bytes + count - sizeof(value->state_id));
+    }
+    return (bytes[20] <= (PLACEMENT_FOUNDS | PLACEMENT_FOLLOWED) ||
+            value->placement.awaits_refounding != 0 || value->state_id != 0) &&
            placement.members >> TN_MEMBERS_MAX == 0 &&
            ((placement.voters | placement.leaving) & ~placement.members) == 0 &&
            (placement.voters != 0 || (placement.members == 0 && !value->founds));

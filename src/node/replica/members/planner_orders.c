@@ -470,6 +470,9 @@ struct tn__order_verdict tn__plan_group_order(const struct tn__seen *seen,
                                               struct tn__proposal *proposal)
 {
     proposal->roster = *seen->roster;
+    if (order->kind == TN_ORDER_DISSOLVE_GROUP && group->placement.awaits_refounding != 0) {
+        return dissolve_group(seen, group, false, proposal); /* G12.held */
+    }
     if (group->placement.members == 0) {
         return tn__order_verdict_of(order->kind == TN_ORDER_DISSOLVE_GROUP ? TN_OK
                                                                            : TN_ERROR_NOT_FOUND);

@@ -10,6 +10,7 @@
 #include "node/replica/members/planner_orders.h"
 #include "node/replica/members/replica_deletions.h"
 #include "node/replica/members/replica_placements.h"
+#include "node/replica/members/replica_refounding.h"
 #include "node/replica/members/replica_seen.h"
 #include "node/replica/replica_view.h"
 
@@ -192,6 +193,10 @@ static int order_founding(struct tn__replica *replica, struct tn__members_order 
             placement->version != 0 && named == (placement->members & ~placement->leaving);
         return error != TN_OK || is_same ? error : TN_ERROR_CONFLICT;
     }
+    if (placement->awaits_refounding != 0) { /* G12.held */
+        order->hindrance = TN_HINDRANCE_AWAITED;
+        return TN_ERROR_CONFLICT;
+    }
     uint32_t key = placement->key + (exists ? TN_GROUP_KEY_STEP : 0);
     int error = key < UINT32_MAX - TN_GROUP_KEY_STEP
                     ? tn__replica_found_placed(replica, key, order->added, NULL)
@@ -214,7 +219,7 @@ static struct tn__order_verdict plan_group_order(struct tn__replica *replica,
     const struct tn__order_verdict wait = {.kind = TN_PLAN_WAIT};
     struct tn__members_order *order = &change->order;
     struct tn__placement placement;
-    bool needs_names = order->kind == TN_ORDER_FOUND_GROUP || order->kind == TN_ORDER_CHANGE_GROUP;
+    bool needs_names = order->kind != TN_ORDER_DISSOLVE_GROUP && order->kind != TN_ORDER_CANCEL_GROUP;
     if (needs_names && is_empty(order->added) && is_empty(order->removed)) {
         return tn__order_verdict_of(TN_ERROR_INVALID);
     }
@@ -229,6 +234,9 @@ static struct tn__order_verdict plan_group_order(struct tn__replica *replica,
     }
     if (error != TN_OK) {
         return tn__order_verdict_of(error);
+    }
+    if (order->kind == TN_ORDER_REFOUND_GROUP) {
+        return tn__replica_refound(replica, seen, order);
     }
     struct tn__seen_group group = tn__replica_see_group(replica, seen, &placement);
     group.soundness.deleted = tn__replica_deleters(replica, placement.key); /* also outside it */

@@ -6,6 +6,7 @@
 #include "paxos/lease/quorum.h"
 #include "node/replica/members/deletion.h"
 #include "node/replica/members/replica_placements.h"
+#include "node/replica/members/replica_refounding.h"
 #include "node/replica/peers/replica_health.h"
 
 int tn__replica_check_deletion(const struct tn__replica *replica, uint32_t key)
@@ -67,7 +68,8 @@ bool tn__replica_awaits_deletion(const struct tn__replica *replica, uint32_t id)
            (!tn__replica_knows_placements(replica) || next_of_deletion(replica, id, &next));
 }
 
-/* After a start the placements may be older than the group's log, so a log with voters counts. */
+/* After a start the placements may be older than the group's log, so a log with voters counts.
+ * But a refounded group waits for its founding, or it would follow the roster meanwhile. */
 bool tn__replica_awaits_dissolution(const struct tn__replica_group *group,
                                     struct tn__placement *former)
 {
@@ -78,7 +80,8 @@ bool tn__replica_awaits_dissolution(const struct tn__replica_group *group,
         return false;
     }
     tn_log_status(group->log, replica->now, &status);
-    return status.voters == 0 && tn__deletion_holds_up(former, group->id);
+    return (status.voters == 0 || tn__replica_is_ended(replica, former->key)) &&
+           tn__deletion_holds_up(former, group->id);
 }
 
 bool tn__replica_serves_former(const struct tn__replica *replica, uint32_t key)

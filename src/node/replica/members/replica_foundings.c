@@ -41,9 +41,6 @@
 #include "paxos/log/log_stored.h"
 #include "node/replica/members/replica_placements.h"
 
-/* The ballot of slot 1. It is below all that a proposer can have. */
-static const struct tn_log_ballot founding_ballot = {.node = 1};
-
 static bool is_founded(const struct tn__replica_group *group)
 {
     struct tn_log_status status;
@@ -60,7 +57,7 @@ static void found_group(struct tn__replica_group *group, const struct tn__foundi
         settings = group->comparison.own; /* G7: the survivor is the only founder */
     }
     const struct tn_log_entry first = {.slot = 1,
-                                       .ballot = founding_ballot,
+                                       .ballot = TN_FOUNDING_BALLOT,
                                        .value = {.kind = TN_LOG_VALUE_CONFIGURATION,
                                                  .voters = has_voters ? founding->voters : survivor,
                                                  .learners = has_voters ? founding->learners : 0,
@@ -102,12 +99,32 @@ static void leave_former_group(struct tn__replica_group *group, uint32_t key)
     }
 }
 
+/* G12.left. A member with nothing of the former group just takes the new key, unless it has the
+ * first state: only an opening loads that. A witness closes the group by itself (X9). */
+static bool leave_refounded_group(struct tn__replica_group *group)
+{
+    struct tn__replica *replica = group->replica;
+    const struct tn__founding *next = tn__refounding_after(replica->members.placements, group->id);
+    if (next == NULL || group->is_witnessed || group->executor == NULL ||
+        (is_blank(group) && group->executor->covered_most == 0 && group->part == TN_GROUP_KEPT &&
+         next->voters != tn__member_bit(tn__replica_self(replica)))) {
+        return false;
+    }
+    if (group->part == TN_GROUP_KEPT) {
+        group->part = TN_GROUP_DELETED;
+        tn__executor_halt(group->executor, TN_HALT_LEFT);
+        tn__replica_look_at_group(group, replica->now);
+    }
+    return true;
+}
+
 /* A group that gets a higher key moves back in the order, so the order is walked from its end. */
 static void take_last_keys(struct tn__replica *replica)
 {
     for (uint32_t i = replica->groups_count; i-- > 0 && replica->world.rekey != NULL;) {
         struct tn__replica_group *group = &replica->groups[replica->order[i]];
-        if (!tn__replica_is_due(replica, group) || (group->peers != 0 && !is_blank(group))) {
+        if (!tn__replica_is_due(replica, group) || (group->peers != 0 && !is_blank(group)) ||
+            leave_refounded_group(group)) {
             continue;
         }
         uint32_t key = tn__foundings_last_key(replica->members.placements, group->id);
@@ -133,7 +150,8 @@ static bool is_founder(const struct tn__replica_group *group, const struct tn__f
     bool is_older = founding->version < roster->founded || has_given_up;
     tn_member_set founders = is_older ? roster->founders : founding->voters | founding->learners;
     bool begins_empty = is_older && (is_blank(group) || tn__replica_is_alone(replica));
-    return (founding->voters != 0 || begins_empty) && (founders >> self & 1U) != 0 &&
+    bool writes_first_slot = founding->voters != 0 && founding->state_id == 0; /* G12.stored */
+    return (writes_first_slot || begins_empty) && (founders >> self & 1U) != 0 &&
            tn__members_means(roster, self, is_older ? roster->founded : founding->version);
 }
 

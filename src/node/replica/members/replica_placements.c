@@ -3,10 +3,12 @@
 
 #include <tenure/error.h>
 
+#include "common/base/bytes.h"
 #include "common/base/numbers.h"
 #include "node/replica/durable/replica_witness.h"
 #include "node/replica/members/deletion.h"
 #include "node/replica/members/replica_deletions.h"
+#include "node/replica/members/replica_refounding.h"
 
 /* The poll interval while a deletion waits for the executor. */
 #define DELETION_POLL_NS (50 * TN_MILLISECOND)
@@ -97,6 +99,7 @@ static void resolve_group(struct tn__replica_group *group)
     const struct tn__replica_members *members = &group->replica->members;
     struct tn__placement former;
     group->placement = tn__placements_find(members->placements, &members->roster, group->id);
+    group->is_ended = tn__replica_is_ended(group->replica, group->id);
     if (tn__replica_awaits_dissolution(group, &former)) {
         group->founders = group->founders != NULL ? group->founders : no_founders_yet;
         group->peers = 0;
@@ -149,11 +152,15 @@ void tn__replica_begin_placement(struct tn__replica_group *group)
     const struct tn__replica *replica = group->replica;
     struct tn_log_status status;
     tn_log_status(group->log, replica->now, &status);
+    if (group->executor != NULL && tn__executor_halted(group->executor) == TN_HALT_LEFT) {
+        group->part = TN_GROUP_DELETED; /* G12.left */
+    }
     if (tn__replica_knows_placements(replica)) {
         resolve_group(group);
     } else {
         group->placement = tn__placement_of_all(&replica->members.roster, group->id);
-        group->peers = status.voters != 0 ? UINT32_MAX : 0;
+        group->is_ended = tn__replica_is_ended(replica, group->id);
+        group->peers = status.voters != 0 && !tn__replica_is_outside(group) ? UINT32_MAX : 0;
     }
     refuse_calls_outside(group);
 }
@@ -215,7 +222,8 @@ static void delete_part(struct tn__replica_group *group)
     struct tn_log_configurations known;
     tn_log_status(group->log, replica->now, &status);
     tn_log_configurations(group->log, &known);
-    bool is_released = tn__placement_releases(&group->placement, replica->frames.options.self,
+    bool is_released = !group->is_ended && /* G12.kept */
+                       tn__placement_releases(&group->placement, replica->frames.options.self,
                                               known.list[known.count - 1].version);
     if (group->part == TN_GROUP_KEPT && is_released) {
         if (group->is_witnessed) {
@@ -280,7 +288,8 @@ void tn__replica_apply_placements(struct tn__replica *replica)
 int tn__replica_propose_placement(struct tn__replica *replica,
                                   const struct tn__placement_value *value)
 {
-    uint8_t bytes[TN_ENVELOPE_BYTES_MIN + TN_PLACEMENT_VALUE_BYTES + TN_ROSTER_BYTES_MAX];
+    uint8_t bytes[TN_ENVELOPE_BYTES_MIN + TN_PLACEMENT_VALUE_BYTES + TN_ROSTER_BYTES_MAX +
+                  sizeof(value->state_id)];
     uint32_t length = TN_ENVELOPE_BYTES_MIN + TN_PLACEMENT_VALUE_BYTES;
     tn_assert(tn__replica_knows_placements(replica));
     if (!tn__replica_has_quorum(replica)) {
@@ -290,7 +299,8 @@ int tn__replica_propose_placement(struct tn__replica *replica,
     next.placed = ++next.version;
     tn__placement_value_write(bytes + TN_ENVELOPE_BYTES_MIN, value);
     length += tn__roster_write(bytes + length, &next);
-    return tn__replica_decide(replica, bytes, length);
+    tn__put_u32(bytes + length, value->state_id);
+    return tn__replica_decide(replica, bytes, length + tn__placement_value_end_bytes(value));
 }
 
 /* G4: the lost members may have decided the last placement that the survivor's roster names. The

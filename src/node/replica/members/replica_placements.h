@@ -43,7 +43,7 @@ uint32_t tn__replica_next_group(const struct tn__replica *replica, uint32_t firs
 /* Is this member outside the group, or has it left since the group was opened? */
 static inline bool tn__replica_is_outside(const struct tn__replica_group *group)
 {
-    return group->part != TN_GROUP_KEPT ||
+    return group->part != TN_GROUP_KEPT || group->is_ended ||
            tn__placement_excludes(&group->placement, group->replica->frames.options.self);
 }
 

@@ -9,6 +9,7 @@
 #include "common/base/bytes.h"
 #include "paxos/lease/lease_turns.h"
 #include "paxos/lease/quorum.h"
+#include "node/replica/members/replica_refounding.h"
 #include "node/replica/peers/replica_delays.h"
 #include "node/replica/peers/replica_links.h"
 #include "paxos/wire/codec.h"
@@ -180,7 +181,7 @@ static bool take_relayed_item(struct tn__replica *replica, uint32_t origin, stru
         .restart_word = tn__get_u64(note.at + 12),
         .counter = tn__get_u64(note.at + 20),
         .items = &item,
-        .items_count = 1,
+        .items_count = !tn__replica_refuses_lease(replica, &item),
     };
     tn__replica_lease(replica, &event);
     return true;

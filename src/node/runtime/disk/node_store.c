@@ -13,6 +13,7 @@
 #include "common/node_os/file_probe.h"
 #include "common/node_os/memory.h"
 #include "node/replica/durable/prefix_cut.h"
+#include "node/replica/durable/retirement.h"
 #include "node/replica/durable/survivor.h"
 
 /* What is written at least where the page cache stands between: a page. */
@@ -82,6 +83,7 @@ static int prepare_recovered_groups(struct tn__store *store, const struct tn__no
     struct tn__roster roster;
     tn__node_members_copy(store->groups->node, &roster);
     int error = tn__prefix_cut(&store->recovery, store->wal, &roster, &place, why, why_size);
+    error = error == 0 ? tn__retirement_find_ends(&store->recovery, &place) : error;
     if (error == 0 && is_sole_founder(store->groups->node)) {
         error = tn__recovery_find_restored(&store->recovery, &place.files, place.directory);
     }

@@ -21,6 +21,7 @@
 #include "node/runtime/group/node_group_delete.h"
 #include "node/runtime/group/node_group_halt.h"
 #include "node/runtime/group/node_group_export.h"
+#include "node/runtime/group/node_group_refounding.h"
 #include "node/runtime/group/node_groups.h"
 #include "common/os/clock.h"
 #include "common/os/thread.h"
@@ -271,8 +272,7 @@ static int open_group(struct tn_node *node, const struct tn_group_options *optio
                      "its key-value store count, too. Close a group first");
         return TN_ERROR_FULL;
     }
-    bool was_deleted;
-    error = tn__group_settle(node->groups, options->id, &was_deleted, why, why_size);
+    error = tn__group_retire(node, options, why, why_size);
     if (error != 0) {
         return error;
     }

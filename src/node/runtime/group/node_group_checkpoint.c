@@ -22,6 +22,7 @@
 #include "common/base/random.h"
 #include "node/runtime/group/group_name.h"
 #include "node/runtime/group/node_group_export.h"
+#include "node/runtime/group/node_group_refounding.h"
 #include "node/runtime/group/node_groups.h"
 #include "common/os/clock.h"
 #include "common/node_os/memory.h"
@@ -94,14 +95,10 @@ static bool is_cancelled(void *context)
 
 struct tn__checkpoint_place tn__group_place(struct tn_group *group)
 {
-    const struct tn__node_file *node_file = &group->node->file_writer.node_file;
-    return (struct tn__checkpoint_place){
-        .files = node_file->files,
-        .directory = node_file->directory,
-        .memory = tn__node_memory,
-        .is_cancelled = is_cancelled,
-        .context = group,
-        .machines = {node_file->files, node_file->directory, group->node->data_path}};
+    struct tn__checkpoint_place place = tn__node_place(group->node);
+    place.is_cancelled = is_cancelled;
+    place.context = group;
+    return place;
 }
 
 void tn__group_save(struct tn_group *group, struct tn__checkpoints *checkpoints)

@@ -5,11 +5,13 @@
 #include <semaphore.h>
 #include <string.h>
 
+#include "node/runtime/group/node_group_refounding.h"
 #include "node/runtime/group/node_groups.h"
 #include "node/runtime/node_obstacles.h"
 #include "common/os/clock.h"
 #include "node/replica/members/obstacle_text.h"
 #include "node/replica/members/replica_placements.h"
+#include "node/replica/members/replica_refounding.h"
 #include "node/replica/members/replica_seen.h"
 #include "node/replica/peers/replica_status.h"
 
@@ -130,6 +132,7 @@ uint32_t tn__node_list_groups(struct tn_node *node, uint32_t first, uint32_t lim
         struct tn__listed_group listed;
         if (tn__replica_placement(node->replica, id, &placement) == TN_OK) {
             listed.obstacle = fill_from(node, &cluster, &seen, &placement, &listed.members);
+            listed.awaits_refounding = placement.awaits_refounding != 0;
             fill_troubles(node, &seen, &placement, &listed);
             on_group(context, &listed);
             limit--;
@@ -212,7 +215,10 @@ void tn__node_group_refusal(const struct tn_node *node, const struct tn__members
 {
     const struct tn__roster *roster = &node->config.roster;
     tn__text_add(why, "group %u: ", order->group);
-    if (error != TN_ERROR_NOT_FOUND || (!add_unknown(roster, order->added, false, why) &&
+    if (order->hindrance != TN_HINDRANCE_NONE &&
+        (error == TN_ERROR_CONFLICT || error == TN_ERROR_TIMEOUT)) {
+        tn__node_add_hindrance(node, order, why);
+    } else if (error != TN_ERROR_NOT_FOUND || (!add_unknown(roster, order->added, false, why) &&
                                         !add_unknown(roster, order->removed, true, why))) {
         tn__text_add(why, "%s", group_refusal(order->kind, error));
     }
@@ -304,7 +310,13 @@ static void log_own_part(const struct tn_group *group, const struct tn__placemen
         (now & IS_PLACED) == 0) {
         return;
     }
-    if ((changed & now & IS_DELETED) != 0) {
+    if (placement->awaits_refounding != 0 || tn__replica_is_ended(node->replica, group->key)) {
+        tn__node_log_event(node, TN_NODE_EVENT_MEMBER, TN_LEVEL_INFO, "group %u: %s", group->id,
+                           (now & HAS_LEFT) != 0
+                               ? "it begins anew from one state. The program must close it, discard "
+                                 "its state, and open it again"
+                               : "it has ended, for a recovery or a restore");
+    } else if ((changed & now & IS_DELETED) != 0) {
         tn__node_log(node, TN_LEVEL_WARNING,
                      "group %u was deleted at this member, and others still have it. This member "
                      "takes no part until the group is deleted there too, or dissolved",

@@ -27,6 +27,7 @@ bool tn__node_knows_groups(const struct tn_node *node);
 struct tn__listed_group {
     struct tn_group_members members;
     struct tn__obstacle obstacle;
+    bool awaits_refounding;
     /* For each of `members.list`: the name of what keeps that member from working in this group, by
      * its last report. NULL: nothing does, or the member is not connected. */
     const char *troubles[TN_MEMBERS_MAX];

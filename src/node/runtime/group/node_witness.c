@@ -4,6 +4,7 @@
 
 #include "common/base/assert.h"
 #include "node/runtime/group/group_name.h"
+#include "node/runtime/group/node_group_refounding.h"
 #include "node/runtime/group/node_groups.h"
 #include "common/os/clock.h"
 
@@ -46,6 +47,12 @@ static int open_witnessed(struct tn_node *node, uint32_t key, char *why, size_t 
     int error = tn__node_call(node, find_on_loop, &finding, true);
     if (error == TN_OK && finding.is_outdated && finding.group != NULL) {
         error = tn_group_close(finding.group);
+        error = error == TN_OK ? tn__node_call(node, find_on_loop, &finding, true) : error;
+    }
+    if (error == TN_OK && finding.is_outdated) { /* G12.kept */
+        pthread_mutex_lock(&node->groups_mutex);
+        error = tn__group_retire(node, &options, why, why_size);
+        pthread_mutex_unlock(&node->groups_mutex);
         error = error == TN_OK ? tn__node_call(node, find_on_loop, &finding, true) : error;
     }
     if (error == TN_OK && finding.is_outdated) {

@@ -319,6 +319,7 @@ struct tn__api {
     struct tn__etcd_store *store;            /* NULL: etcd's API is not served */
     struct tn__audit_file *audit;            /* NULL: there is no audit log */
     struct tn__api_backup *backup;           /* NULL: no backup of a group is being sent */
+    struct tn__group_upload *upload; /* NULL: no backup of a group is arriving */
     struct tn__connection **connections;     /* by slot */
     uint32_t *free_slots;                    /* below `slots_count` */
     uint32_t free_slots_count;
@@ -675,6 +676,9 @@ void tn__api_group_found(struct tn__api_call *call);
 void tn__api_group_change(struct tn__api_call *call);
 void tn__api_group_cancel(struct tn__api_call *call);
 void tn__api_group_dissolve(struct tn__api_call *call);
+void tn__api_group_refound(struct tn__api_call *call);
+void tn__api_group_copy(struct tn__api_call *call);
+void tn__api_group_upload(struct tn__api_call *call);
 const char *tn__api_role_name(enum tn_member_role role);
 
 static inline struct tn__connection *tn__api_connection_of_change(struct tn__member_change *change)

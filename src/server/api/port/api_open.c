@@ -14,6 +14,7 @@
 #include "server/api/port/api_stop.h"
 #include "server/api/port/permissions.h"
 #include "server/api/v3/etcd_host.h"
+#include "node/backup/group_upload.h"
 #include "server/api/v1/api_group_backup.h"
 #include "common/base/assert.h"
 #include "node/entry/server_hooks.h"
@@ -166,6 +167,7 @@ static void front_free(void *context)
     struct tn_node *node = api->node;
     tn__api_bury(api);
     tn__api_backup_free(api);
+    tn__group_upload_free(&api->upload);
     tn__etcd_store_free(api->store);
     tn__audit_file_close(api->audit);
     if (api->clients != NULL) {

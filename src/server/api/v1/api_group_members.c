@@ -37,10 +37,11 @@ static void list_group(void *context, const struct tn__listed_group *group)
     }
     json_array_append_new(
         listing->groups,
-        json_pack("{s:i, s:b, s:b, s:o, s:o*, s:o}", "group", (int)members->group, "placed",
+        json_pack("{s:i, s:b, s:b, s:o, s:o*, s:o, s:o*}", "group", (int)members->group, "placed",
                   members->is_placed, "settled", members->is_settled, "members", list, "leader",
                   members->leader != 0 ? tn__api_json_owner(api, members->leader) : NULL,
-                  "obstacle", tn__api_json_obstacle(api->node, group->obstacle)));
+                  "obstacle", tn__api_json_obstacle(api->node, group->obstacle), "repairing",
+                  group->awaits_refounding ? json_true() : NULL));
 }
 
 void tn__api_group_members(struct tn__api_call *call)
@@ -137,6 +138,22 @@ static void report_group_change(struct tn__member_change *change, tn_time now)
     }
 }
 
+static void log_group_order(const struct tn__connection *connection)
+{
+    const struct tn__members_order *order = &connection->change.order;
+    if (order->proposed_in != 0) {
+        tn__node_log(connection->api->node, TN_LEVEL_INFO, "operator \"%s\" %s group %u",
+                     connection->client,
+                     order->kind == TN_ORDER_FOUND_GROUP      ? "founds"
+                     : order->kind == TN_ORDER_CHANGE_GROUP   ? "changes the members of"
+                     : order->kind == TN_ORDER_CANCEL_GROUP   ? "cancels the change of"
+                     : order->kind == TN_ORDER_DISSOLVE_GROUP ? "dissolves"
+                     : order->state_id != 0                   ? "restores"
+                                                              : "recovers",
+                     order->group);
+    }
+}
+
 /* `added` is the name of the request's field that lists the members to add. The route has already
  * refused fields that this kind of change does not have. */
 static void change_group_by(struct tn__api_call *call, enum tn__order_kind kind, const char *added)
@@ -146,6 +163,9 @@ static void change_group_by(struct tn__api_call *call, enum tn__order_kind kind,
     uint64_t group = UINT64_MAX;
     uint64_t wait_ms = TN_API_CHANGE_WAIT_MS_DEFAULT;
     uint64_t version = 0;
+    uint64_t founding = UINT64_MAX;
+    uint64_t state_id = 0;
+    bool refounds = kind == TN_ORDER_REFOUND_GROUP;
     size_t length;
     names = connection->names = names != NULL ? names : malloc(sizeof(*names));
     if (names == NULL) {
@@ -156,9 +176,16 @@ static void change_group_by(struct tn__api_call *call, enum tn__order_kind kind,
         !tn__api_take_number(call, "wait_ms", 0, TN_API_CHANGE_WAIT_MS_MAX, &wait_ms) ||
         !tn__api_take_number(call, "version", 0, UINT32_MAX, &version) ||
         !tn__api_take_text(call, added, names->added, sizeof(names->added), &length,
-                           kind == TN_ORDER_FOUND_GROUP) ||
-        !tn__api_take_text(call, "remove", names->removed, sizeof(names->removed), &length,
-                           false)) {
+                           kind == TN_ORDER_FOUND_GROUP || refounds) ||
+        !tn__api_take_text(call, refounds ? "gone" : "remove", names->removed,
+                           sizeof(names->removed), &length, false) ||
+        !tn__api_take_number(call, "founding", 0, TN_GROUP_ID_MAX, &founding) ||
+        !tn__api_take_number(call, "state", 0, UINT32_MAX, &state_id)) {
+        return;
+    }
+    if (refounds && (founding == UINT64_MAX || (state_id != 0 && state_id % 2 == 0))) {
+        tn__api_fail(connection, TN_API_ERROR_BAD_REQUEST, NULL,
+                     "give the \"founding\" of /v1/groups/copy, and an odd \"state\" or none");
         return;
     }
     if (group >= TN_STORE_GROUP) {
@@ -175,20 +202,14 @@ static void change_group_by(struct tn__api_call *call, enum tn__order_kind kind,
                                              .group = (uint32_t)group,
                                              .added = names->added,
                                              .removed = names->removed,
-                                             .doubt = call->doubt},
+                                             .doubt = call->doubt,
+                                             .key = (uint32_t)(founding * TN_GROUP_KEY_STEP + group),
+                                             .state_id = (uint32_t)state_id},
                                    .version = (uint32_t)version,
                                    .deadline = call->now + wait_ms * TN_MILLISECOND,
                                    .report = report_group_change};
     tn__node_begin_change(call->api->node, &connection->change);
-    if (connection->change.order.proposed_in != 0) {
-        tn__node_log(call->api->node, TN_LEVEL_INFO, "operator \"%s\" %s group %u",
-                     connection->client,
-                     kind == TN_ORDER_FOUND_GROUP    ? "founds"
-                     : kind == TN_ORDER_CHANGE_GROUP ? "changes the members of"
-                     : kind == TN_ORDER_CANCEL_GROUP ? "cancels the change of"
-                                                     : "dissolves",
-                     (unsigned)group);
-    }
+    log_group_order(connection);
     if (is_ended(&connection->change)) {
         answer_group_change(connection);
     } else {
@@ -214,4 +235,9 @@ void tn__api_group_cancel(struct tn__api_call *call)
 void tn__api_group_dissolve(struct tn__api_call *call)
 {
     change_group_by(call, TN_ORDER_DISSOLVE_GROUP, "add");
+}
+
+void tn__api_group_refound(struct tn__api_call *call)
+{
+    change_group_by(call, TN_ORDER_REFOUND_GROUP, "members");
 }

@@ -1,0 +1,186 @@
+/* See first_state.h. */
+#include "node/replica/durable/first_state.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/bytes.h"
+#include "common/base/random.h"
+#include "node/replica/durable/entry_file.h"
+#include "node/replica/members/refounding.h"
+
+/* The suffix of a waiting file is a dot, one of these letters, and the id in 8 digits. */
+#define WAITING_SCRATCH 'u'
+#define WAITING_UNFINISHED 'n'
+#define WAITING_CHECKPOINT 's'
+#define WAITING_PREFIX 'p'
+
+static void name_waiting(char name[TN_CHECKPOINT_NAME_BYTES], uint32_t key, char letter,
+                         uint32_t id)
+{
+    char suffix[16];
+    (void)snprintf(suffix, sizeof(suffix), ".%c%08x", letter, (unsigned)id);
+    tn__checkpoint_name(name, key, suffix);
+}
+
+bool tn__first_state_is_waiting(const char *suffix)
+{
+    return strlen(suffix) == 10 && (suffix[1] == WAITING_SCRATCH || suffix[1] == WAITING_PREFIX ||
+                                    suffix[1] == WAITING_UNFINISHED ||
+                                    suffix[1] == WAITING_CHECKPOINT);
+}
+
+/* ---- Storing --------------------------------------------------------------------------------- */
+
+static size_t kept_entry_bytes(const struct tn_log_entry *entry)
+{
+    return sizeof(*entry) + ((size_t)entry->value.bytes + 7) / 8 * 8;
+}
+
+bool tn__first_state_keep(struct tn__first_state *state, const struct tn__memory *memory,
+                          const struct tn_log_entry *entry, const void *payload)
+{
+    struct tn__buffer *prefix = &state->prefix;
+    if (!tn__buffer_make_room(prefix, memory, kept_entry_bytes(entry))) {
+        return false;
+    }
+    memcpy(prefix->bytes + prefix->length, entry, sizeof(*entry));
+    if (payload != NULL) {
+        memcpy(prefix->bytes + prefix->length + sizeof(*entry), payload, entry->value.bytes);
+    }
+    prefix->length += kept_entry_bytes(entry);
+    state->kept = entry->slot;
+    return true;
+}
+
+static int store_prefix(const struct tn__checkpoint_place *place,
+                        const struct tn__first_state *state)
+{
+    char name[TN_CHECKPOINT_NAME_BYTES] = "";
+    struct tn_checkpoint *to = NULL;
+    struct tn_log_entry entry = {0};
+    name_waiting(name, state->key, WAITING_PREFIX, state->id);
+    int error = tn__entry_file_create(&to, place, name, state->key, state->kept);
+    for (size_t at = 0; error == TN_OK && at < state->prefix.length;
+         at += kept_entry_bytes(&entry)) {
+        memcpy(&entry, state->prefix.bytes + at, sizeof(entry));
+        error = tn__entry_file_add(to, &entry, state->prefix.bytes + at + sizeof(entry));
+    }
+    error = error == TN_OK ? tn__entry_file_finish(to) : error;
+    tn__checkpoint_close(to);
+    return error;
+}
+
+/* S2: a value of the prefix may be for the former leader, so a survivor's state keeps that. */
+int tn__first_state_store(const struct tn__checkpoint_place *place,
+                          const struct tn__first_state *state,
+                          const struct tn__packed_state *packed)
+{
+    const struct tn__files *disk = &place->files;
+    const struct tn__roster alone = {.founders = 1U << state->source, .founded = state->version};
+    struct tn__unpacking to = {.head = packed->head,
+                               .alone = &alone,
+                               .keeps_leader = !tn__state_id_is_of_backup(state->id)};
+    char name[TN_CHECKPOINT_NAME_BYTES];
+    uint64_t random = state->random;
+    if (((packed->head.group ^ state->key) & TN_GROUP_ID_MAX) != 0) {
+        return TN_ERROR_INVALID;
+    }
+    if (!tn__all_zero(to.head.cluster_id, sizeof(to.head.cluster_id)) &&
+        memcmp(to.head.cluster_id, state->cluster_id, sizeof(state->cluster_id)) != 0) {
+        return TN_ERROR_WRONG_CLUSTER;
+    }
+    to.head.group = state->key;
+    memcpy(to.head.cluster_id, state->cluster_id, sizeof(to.head.cluster_id));
+    tn__put_u64(to.head.id, tn__random_next(&random));
+    tn__put_u64(to.head.id + 8, tn__random_next(&random));
+    name_waiting(to.scratch, state->key, WAITING_SCRATCH, state->id);
+    name_waiting(to.name, state->key, WAITING_UNFINISHED, state->id);
+    name_waiting(name, state->key, WAITING_CHECKPOINT, state->id);
+    int error = state->prefix.length > 0 ? store_prefix(place, state) : TN_OK;
+    error = error == TN_OK ? tn__restored_group_unpack(place, packed, &to) : error;
+    if (error == TN_OK) {
+        error = disk->operations->rename(disk->context, place->directory, to.name, name);
+    }
+    return error == TN_OK ? disk->operations->sync_directory(disk->context, place->directory)
+                          : error;
+}
+
+/* ---- Adopting -------------------------------------------------------------------------------- */
+
+/* A file that is missing was renamed before a crash, or there is no such file. */
+static int adopt_file(const struct tn__checkpoint_place *place, uint32_t key, char letter,
+                      uint32_t id, const char *suffix)
+{
+    const struct tn__files *disk = &place->files;
+    char waiting[TN_CHECKPOINT_NAME_BYTES];
+    char name[TN_CHECKPOINT_NAME_BYTES];
+    name_waiting(waiting, key, letter, id);
+    tn__checkpoint_name(name, key, suffix);
+    int error = disk->operations->rename(disk->context, place->directory, waiting, name);
+    return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
+}
+
+int tn__first_state_adopt(const struct tn__checkpoint_place *place, uint32_t key, uint32_t id)
+{
+    const struct tn__files *disk = &place->files;
+    int error = adopt_file(place, key, WAITING_PREFIX, id, TN_FIRST_STATE_PREFIX);
+    error = error == TN_OK ? adopt_file(place, key, WAITING_CHECKPOINT, id, "") : error;
+    return error == TN_OK ? disk->operations->sync_directory(disk->context, place->directory)
+                          : error;
+}
+
+/* ---- The prefix ------------------------------------------------------------------------------ */
+
+struct prefix_filling {
+    const struct tn__recovery_source *source;
+    struct tn_log *log;
+    uint32_t key;
+    uint64_t committed;
+};
+
+static int fill_prefix_entry(void *context, const struct tn_log_entry *entry, const void *payload)
+{
+    const struct prefix_filling *filling = context;
+    const struct tn__recovery_source *source = filling->source;
+    const struct tn_log_entry *stored = NULL;
+    const void *bytes = NULL;
+    int error = entry->slot > filling->committed
+                    ? source->read(source->context, filling->key, entry->slot, &stored, &bytes)
+                    : TN_OK;
+    if (error != TN_ERROR_NOT_FOUND) {
+        return error;
+    }
+    struct tn_log_entry accepted = *entry;
+    accepted.ballot = TN_FOUNDING_BALLOT;
+    if (entry->value.kind != TN_LOG_VALUE_PAYLOAD) { /* a configuration names former members */
+        accepted.value = (struct tn_log_value){.kind = TN_LOG_VALUE_NOOP};
+    }
+    return tn__recovery_restore_entry(source, filling->log, &accepted, payload);
+}
+
+int tn__first_state_fill(const struct tn__recovery_group *group,
+                         const struct tn__recovery_source *source, uint64_t committed,
+                         struct tn_log *log)
+{
+    const struct tn__checkpoint_place *place = source->place;
+    struct prefix_filling filling = {source, log, group->key, committed};
+    struct tn_checkpoint *from = NULL;
+    char name[TN_CHECKPOINT_NAME_BYTES];
+    char why[TN_WHY_BYTES_MAX + 1];
+    if (group->key < TN_GROUP_KEY_STEP || source->state->slot == 0) {
+        return TN_OK; /* it is a first founding, or the member must copy a checkpoint */
+    }
+    tn__checkpoint_name(name, group->key, TN_FIRST_STATE_PREFIX);
+    int error = tn__checkpoint_open(&from, place, name, NULL, group->key, why, sizeof(why));
+    if (error != TN_OK) {
+        return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
+    }
+    bool is_needed = tn__checkpoint_head(from)->slot > source->state->slot;
+    error = is_needed ? tn__entry_file_read(from, fill_prefix_entry, &filling) : TN_OK;
+    tn__checkpoint_close(from);
+    if (!is_needed) { /* after an error, the next opening tries again */
+        (void)place->files.operations->unlink(place->files.context, place->directory, name);
+    }
+    return error;
+}

@@ -1,0 +1,55 @@
+/* G12: the state with which a refounded group begins, in the data directory of its source.
+ *
+ *   store --> it waits under names with its id --the founding names that id--> adopt
+ *
+ * Adopting makes it the checkpoint of the new key. A state that no founding names is never loaded,
+ * and is removed with the leftovers once the member has that key.
+ *
+ * A survivor's state also has a *prefix*: the entries after its checkpoint that prefix.h keeps.
+ * Each opening gives the log those of them that it lacks, as accepted entries. The source is the
+ * only voter of these slots, so it commits them as they are.
+ *
+ * Pure. Errors: those of the files, and TN_ERROR_NO_MEMORY. */
+#ifndef TN_REPLICA_FIRST_STATE_H
+#define TN_REPLICA_FIRST_STATE_H
+
+#include "node/replica/durable/recovery.h"
+#include "node/replica/durable/restored_group.h"
+
+/* After the name of the checkpoint, once the state is adopted. */
+#define TN_FIRST_STATE_PREFIX ".prefix"
+
+struct tn__first_state {
+    uint32_t key;     /* of the new group */
+    uint32_t id;      /* refounding.h */
+    uint32_t source;  /* the place of this member */
+    uint32_t version; /* of a roster that has this member, and is older than the founding */
+    uint64_t random;
+    uint8_t cluster_id[16];
+    /* Of a survivor: entries, each followed by its payload, and padded to 8 bytes. */
+    struct tn__buffer prefix;
+    uint64_t kept; /* the last slot of `prefix` */
+};
+
+/* Append the entry of the next slot to the prefix. False: there is no memory. */
+bool tn__first_state_keep(struct tn__first_state *state, const struct tn__memory *memory,
+                          const struct tn_log_entry *entry, const void *payload);
+
+/* Make the state durable. Further errors: those of tn__restored_group_unpack(); TN_ERROR_INVALID
+ * (it is of another group); TN_ERROR_WRONG_CLUSTER (of a cluster with another name). */
+int tn__first_state_store(const struct tn__checkpoint_place *place,
+                          const struct tn__first_state *state,
+                          const struct tn__packed_state *packed);
+
+/* This may be repeated after a crash. */
+int tn__first_state_adopt(const struct tn__checkpoint_place *place, uint32_t key, uint32_t id);
+
+/* Is this the suffix of a file that belongs to a state which was not adopted? */
+bool tn__first_state_is_waiting(const char *suffix);
+
+/* Call this after tn__recovery_fill(). Further errors: those of source->read; TN_ERROR_DAMAGED. */
+int tn__first_state_fill(const struct tn__recovery_group *group,
+                         const struct tn__recovery_source *source, uint64_t committed,
+                         struct tn_log *log);
+
+#endif

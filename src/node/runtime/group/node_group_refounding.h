@@ -1,0 +1,30 @@
+/* Refounded groups in the runtime (node/replica/members/refounding.h): the thread and the log for
+ * leaving a former key, and the messages. */
+#ifndef TN_NODE_GROUP_NODE_GROUP_REFOUNDING_H
+#define TN_NODE_GROUP_NODE_GROUP_REFOUNDING_H
+
+#include <tenure/group.h>
+
+#include "common/base/text.h"
+#include "node/replica/members/refounding.h"
+#include "paxos/disk/checkpoint.h"
+
+struct tn__members_order;
+
+/* Errors: as tn_node_group_members() [loop]. */
+int tn__node_refounding_status(struct tn_node *node, uint32_t id,
+                               struct tn__refounding_status *status);
+
+/* Append why an order with a hindrance was refused, or waits [loop]. */
+void tn__node_add_hindrance(const struct tn_node *node, const struct tn__members_order *order,
+                            struct tn__text *why);
+
+/* The data directory, for a thread that has no group. */
+struct tn__checkpoint_place tn__node_place(const struct tn_node *node);
+
+/* Settle the closed group of these options, and have it leave its key if that is due. The caller
+ * holds `groups_mutex`. Errors: those of tn__group_settle() and tn__retirement_prepare(). */
+int tn__group_retire(struct tn_node *node, const struct tn_group_options *options, char *why,
+                     size_t why_size);
+
+#endif

@@ -1,0 +1,89 @@
+/* G12: the simulated operator runs `tenure groups recover` and `tenure groups restore`. It picks
+ * the group without a safety check, and runs several commands at once. It names only lost machines
+ * as gone. A call that times out is an interrupted command, which it repeats with other choices. */
+#include "node/replica/members/replica_refounding.h"
+#include "sim/faults/faults_internal.h"
+#include "sim/world/world_refounding.h"
+
+#define REFOUNDINGS_MAX 4U
+
+/* False: the process does not answer the tool. */
+static bool ask_status(const struct tn__world *world, uint32_t process, uint32_t group,
+                       struct tn__refounding_status *status)
+{
+    return tn__world_runs(world, process) && tn__world_is_member(world, process) &&
+           tn__world_is_full(world, process) &&
+           tn__replica_refounding_status(world->processes[process].replica, group, status) == TN_OK;
+}
+
+/* The default, or now and then any member, as with --from. -1: there is none. */
+static int32_t pick_survivor(struct tn__faults *faults, uint32_t key)
+{
+    struct tn__group_copy copies[TN_WORLD_NODES_MAX];
+    tn_member_set whole = 0;
+    for (uint32_t i = 0; i < faults->nodes_count; i++) {
+        struct tn__refounding_status status;
+        bool answers = ask_status(faults->world, i, tn__world_index_of(key), &status) &&
+                       status.placement.key == key;
+        copies[i] = answers ? status.copy : (struct tn__group_copy){.kind = TN_COPY_NONE};
+        whole |= copies[i].kind == TN_COPY_WHOLE ? 1U << i : 0;
+    }
+    return tn__faults_below(faults, 4) == 0
+               ? tn__operator_pick(faults, whole)
+               : tn__refounding_pick_source(copies, faults->nodes_count);
+}
+
+bool tn__operator_refound(struct tn__faults *faults, uint32_t process, uint32_t group)
+{
+    struct tn__world *world = faults->world;
+    struct tn__refounding_status status;
+    if (!ask_status(world, process, group, &status) ||
+        status.placement.key / TN_GROUP_KEY_STEP >= REFOUNDINGS_MAX) {
+        return false;
+    }
+    struct tn__members_order order = {.group = group, .key = status.placement.key};
+    bool restores = tn__faults_below(faults, 8) < (status.has_quorum ? 6U : 1U);
+    int32_t source = restores ? -1 : pick_survivor(faults, order.key);
+    if (source < 0) {
+        uint32_t from = tn__world_someone(world, &faults->random);
+        source = (int32_t)process;
+        order.state_id = tn__world_upload(world, from, process, order.key);
+        if (order.state_id == 0) {
+            return false;
+        }
+    }
+    const struct tn__roster *roster = tn__world_roster(world, (uint32_t)source);
+    tn_member_set staying = tn__roster_members(roster) & ~roster->leaving;
+    tn_member_set members = status.members & status.connected & staying;
+    if (members == 0 || tn__faults_below(faults, 2) == 0) {
+        members = staying & (tn_member_set)tn__faults_below(faults, 1U << TN_WORLD_NODES_MAX);
+    }
+    return members != 0 &&
+           tn__operator_order_refounding(faults, (uint32_t)source, order, members,
+                                         tn__operator_lost(faults, roster) & ~roster->leaving);
+}
+
+bool tn__operator_repair_groups(struct tn__faults *faults, uint32_t process)
+{
+    struct tn__operator *op = &faults->op;
+    struct tn__refounding_status status;
+    if (faults->shape->refounds == 0 || faults->world->now < op->repair_at) {
+        return false;
+    }
+    uint32_t group = (uint32_t)tn__faults_below(faults, faults->shape->groups_count - 1);
+    if (!ask_status(faults->world, process, group, &status)) {
+        return false;
+    }
+    bool is_interrupted = status.placement.awaits_refounding != 0;
+    if (faults->is_calm && (!is_interrupted || tn__operator_is_calling(faults))) {
+        return false;
+    }
+    if (status.has_quorum && tn__faults_below(faults, 16) != 0) {
+        return false;
+    }
+    op->repair_at = faults->world->now + tn__faults_below(faults, 4 * faults->table->proposer_ns);
+    if (is_interrupted && tn__faults_below(faults, faults->is_calm ? 4 : 32) == 0) {
+        return tn__operator_order_group(faults, process, TN_ORDER_DISSOLVE_GROUP, group, 0, 0);
+    }
+    return tn__operator_refound(faults, process, group);
+}
