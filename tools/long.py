@@ -52,7 +52,7 @@ STEPS = {
     "status-page": "make build && tools/setup.sh ci && tests/cluster/support/console_million.py",
     "seeds": f"{SEEDS} --seeds 2000 --events 8000",
     **{f"seeds-{workload}": f"{SEEDS} --seeds 2000 --workload {workload}"
-       for workload in ("lease", "log", "store", "writes", "registry")},
+       for workload in ("lease", "log", "store", "writes", "registry", "repairs")},
     "seeds-expected": "make simulator && tools/seeds.py replay",
     "seeds-jobs": "make simulator && tools/seeds.py jobs",
     "seeds-jobs-safety": f"make simulator && tools/seeds.py safety {SEED}",

@@ -31,7 +31,7 @@ _tenure() {
     hand-over) options+=" --to --table" ;;
     members) options+=" --within --wide" ;;
     compare) options+=" --within" ;;
-    groups) options+=" --within --yes" ;;
+    groups) options+=" --within --yes --from --members --gone --again" ;;
     status) options+=" --groups" ;;
     top) options+=" --table --duration --once --minutes --control" ;;
     lease | quota) options+=" --leases-of" ;;
@@ -95,7 +95,7 @@ _tenure() {
     case $((i - COMP_CWORD)):${#arguments[@]}:$command:${arguments[1]-} in
     0:1:leader:) subcommands="move drop" ;;
     0:1:members:) subcommands="add remove cancel check" ;;
-    0:1:groups:) subcommands="found add remove replace cancel dissolve" ;;
+    0:1:groups:) subcommands="found add remove replace cancel dissolve recover restore" ;;
     0:1:log:) subcommands="list dump verify" ;;
     0:1:lease:) subcommands="grant revoke keep-alive ttl list" ;;
     0:1:quota:) subcommands="list set remove" ;;

@@ -17,6 +17,7 @@ from world import eventually, expect, hosts
 BACKUP = page("guides/backup.md")
 PRODUCTION = page("guides/production.md")
 QUORUM = page("guides/lost_quorum.md")
+REPAIR = page("guides/repair_shard.md")
 REPLACE = page("guides/replace_member.md#replace-a-member")
 RESTART = page("guides/restart.md#restart-the-members")
 SHARDS = page("guides/shards.md")
@@ -180,6 +181,34 @@ def restore_under_new_name(world):
     join_others_to(world, first, first.peer)
 
 
+def repair(world, command):
+    endpoints = ",".join(f"{member.host.name}:2379" for member in world.members)
+    world.sh(world.members[0].host, f"echo yes | {command}", TENURE_ENDPOINTS=endpoints)
+
+
+def recover_group(world):
+    """Group 15 shrinks to c and d, and loses its quorum with d, which then returns."""
+    _a, _b, c, d, _follower = world.members
+    repair(world, "tenure groups remove 15 b")
+    eventually("the survivor has all writes", lambda: world.data.read(c))
+    world.crash(d)
+    eventually("the group has no quorum",
+               lambda: "no quorum" in world.sh(c.host, "tenure groups 15"))
+    repair(world, replaced(REPAIR.block("tenure groups recover 7"), "7 --members a,b,c",
+                           "15 --members b,c"))
+    world.start(d)
+    repair(world, "tenure groups add 15 d")
+
+
+def restore_group(world):
+    """Group 12 goes back to a backup, and the other groups keep their later writes."""
+    saved = {key: version for key, version in world.data.versions.items() if key[0] == 12}
+    repair(world, "tenure backup --group 12 group-7.backup")
+    world.data.rewrite(world.servers, 16)
+    repair(world, replaced(REPAIR.block("tenure groups restore 7"), "restore 7", "restore 12"))
+    world.data.versions.update(saved)
+
+
 PROCEDURES = {
     "restart": Procedure(restart),
     **{f"outage-of-{kind}": at_first(kind, return_after_outage) for kind in KINDS},
@@ -189,4 +218,6 @@ PROCEDURES = {
     "restore-at-one": Procedure(restore_at_one),
     "restore-at-all-listed": Procedure(restore_at_all_listed, "list"),
     "restore-under-new-name": Procedure(restore_under_new_name),
+    "recover-group": Procedure(recover_group, "groups"),
+    "restore-group": Procedure(restore_group, "groups"),
 }

@@ -8,6 +8,8 @@
 #include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdatomic.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,6 +31,7 @@ struct value {
 
 static struct value states[GROUPS_COUNT][VALUES_COUNT];
 static struct tn_group *groups[GROUPS_COUNT];
+static atomic_bool have_left[GROUPS_COUNT];
 static volatile sig_atomic_t stopping;
 
 static int execute(void *data, const struct tn_execution *execution)
@@ -47,20 +50,37 @@ static int execute(void *data, const struct tn_execution *execution)
     return TN_EXECUTED;
 }
 
-static void open_groups(struct tn_node *node)
+static void on_members(struct tn_group *group, const struct tn_group_members *members, void *data)
+{
+    (void)group, (void)data;
+    have_left[members->group] = members->has_left != 0;
+}
+
+static void open_group(struct tn_node *node, uint32_t id)
 {
     char why[512];
+    const struct tn_state_machine machine = {
+        .id = 1, .data = states[id], .data_bytes = sizeof(states[id]), .execute = execute};
+    const char *chosen = id < 14 ? "a,b,c" : "b,c,d";
+    const struct tn_group_options options = {.id = id,
+                                             .machines = &machine,
+                                             .machines_count = 1,
+                                             .members = id < 12 ? NULL : chosen,
+                                             .on_members = on_members,
+                                             .checkpoint_log_bytes = CHECKPOINT_LOG_BYTES};
+    if (tn_group_open(node, &options, &groups[id], why, sizeof(why)) != TN_OK) {
+        errx(1, "group %u: %s", id, why);
+    }
+}
+
+static void open_left_groups(struct tn_node *node)
+{
     for (uint32_t id = 0; id < GROUPS_COUNT; id++) {
-        const struct tn_state_machine machine = {
-            .id = 1, .data = states[id], .data_bytes = sizeof(states[id]), .execute = execute};
-        const char *chosen = id < 14 ? "a,b,c" : "b,c,d";
-        const struct tn_group_options options = {.id = id,
-                                                 .machines = &machine,
-                                                 .machines_count = 1,
-                                                 .members = id < 12 ? NULL : chosen,
-                                                 .checkpoint_log_bytes = CHECKPOINT_LOG_BYTES};
-        if (tn_group_open(node, &options, &groups[id], why, sizeof(why)) != TN_OK) {
-            errx(1, "group %u: %s", id, why);
+        if (have_left[id]) {
+            tn_group_close(groups[id]);
+            have_left[id] = false;
+            memset(states[id], 0, sizeof(states[id]));
+            open_group(node, id);
         }
     }
 }
@@ -88,7 +108,7 @@ static void answer(int connection)
             versions[1], versions[2], versions[3]);
 }
 
-static void serve(void)
+static void serve(struct tn_node *node)
 {
     const struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = "/run/service.socket"};
     int listener = socket(AF_UNIX, SOCK_STREAM, 0);
@@ -105,6 +125,7 @@ static void serve(void)
             answer(connection);
             close(connection);
         }
+        open_left_groups(node);
     }
     close(listener);
 }
@@ -128,7 +149,9 @@ int main(int argc, char **argv)
         tn_node_open(&node, &options, why, sizeof(why)) != TN_OK) {
         errx(1, "%s", why);
     }
-    open_groups(node);
-    serve();
+    for (uint32_t id = 0; id < GROUPS_COUNT; id++) {
+        open_group(node, id);
+    }
+    serve(node);
     return tn_node_close(node) != TN_OK;
 }

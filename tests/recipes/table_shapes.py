@@ -27,7 +27,7 @@ exec tenured --data-dir {DATA}"""
 @dataclasses.dataclass
 class Shape:
     deploy: typing.Callable
-    features: tuple  # its kinds of members, and "list" if the founders have a list of members
+    features: tuple  # its kinds of members; "list" if the founders have a list; "groups"
     data: type = Store
     start_script: str = f"exec tenured {OPTIONS}"
 
@@ -126,6 +126,7 @@ SHAPES = {
     "grown": Shape(grown, ("founder", "joiner")),
     "follower": Shape(with_follower, ("founder", "follower", "list")),
     "witness": Shape(with_witness, ("founder", "joiner", "witness")),
-    "program": Shape(program, ("founder", "follower", "list"), Groups, f"exec service {OPTIONS}"),
+    "program": Shape(program, ("founder", "follower", "list", "groups"), Groups,
+                     f"exec service {OPTIONS}"),
     "etcd": Shape(etcd_options, ("founder", "joiner", "list"), Store, ETCD_SCRIPT),
 }

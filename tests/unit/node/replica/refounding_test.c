@@ -1,0 +1,178 @@
+/* The decisions of `tenure groups recover` and `tenure groups restore` (refounding.h). */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include <tenure/error.h>
+
+#include "common/node_base/feature_level.h"
+#include "common/node_base/group_keys.h"
+#include "node/replica/members/refounding.h"
+
+enum { A = 1, B = 2, C = 4, D = 8, E = 16, OWN_ID = 6, BACKUP_ID = 9 };
+
+static const struct tn__roster five = {
+    .version = 9, .count = 5, .voters = A | B | C | D | E, .ids = {1, 2, 3, 4, 5}};
+
+/* Group 7 was on c, d and e. The source is c, and the two others are lost. */
+struct story {
+    struct tn__refounding_request request;
+    struct tn__refounding_status status;
+};
+
+static struct story lost_quorum(void)
+{
+    return (struct story){
+        .request = {.key = 7, .source = 2, .members = A | B | C, .level = TN_FEATURE_REFOUNDING},
+        .status = {.placement = {.key = 7, .version = 3, .members = C | D | E, .voters = C | D | E},
+                   .members = C | D | E,
+                   .connected = A | B | C,
+                   .can_vote = true,
+                   .copy = {.kind = TN_COPY_WHOLE, .committed = 10, .kept = 12}}};
+}
+
+static struct story ended(void)
+{
+    struct story story = lost_quorum();
+    story.status.placement = (struct tn__placement){.key = 7, .version = 9, .awaits_refounding = 1};
+    return story;
+}
+
+static struct tn__refounding_step next(const struct story *story)
+{
+    return tn__refounding_next(&story->request, &story->status, &five);
+}
+
+static void expect_refusal(struct story story, enum tn__refounding_hindrance hindrance)
+{
+    const struct tn__refounding_step step = next(&story);
+    assert_int_equal(step.kind, TN_REFOUNDING_DONE);
+    assert_int_equal(step.error, TN_ERROR_CONFLICT);
+    assert_int_equal(step.hindrance, hindrance);
+}
+
+static void G12_the_steps_come_in_their_order(void **state)
+{
+    (void)state;
+    struct story story = lost_quorum();
+    struct tn__refounding_step step = next(&story);
+    assert_true(step.kind == TN_REFOUNDING_PROPOSE && !step.value.founds);
+    assert_true(step.value.placement.key == 7 && step.value.placement.awaits_refounding == 1);
+    story = ended();
+    story.request.confirmed = B | C;
+    assert_int_equal(next(&story).kind, TN_REFOUNDING_CONFIRM);
+    story.request.confirmed = A | B | C;
+    assert_int_equal(next(&story).kind, TN_REFOUNDING_STORE);
+    story.request.stored_id = BACKUP_ID; /* of an interrupted restore */
+    assert_int_equal(next(&story).kind, TN_REFOUNDING_STORE);
+    story.request.stored_id = OWN_ID;
+    step = next(&story);
+    assert_true(step.kind == TN_REFOUNDING_PROPOSE && step.value.founds);
+    assert_int_equal(step.value.state_id, OWN_ID);
+    assert_int_equal(step.value.placement.key, 7 + TN_GROUP_KEY_STEP);
+    assert_int_equal(step.value.placement.members, A | B | C);
+    assert_int_equal(step.value.placement.voters, C);
+    assert_int_equal(step.value.placement.leaving, 0);
+    story.request.members = A | B;
+    assert_int_equal(next(&story).value.placement.leaving, C);
+}
+
+static void G12_a_request_is_refused_before_the_key_ends(void **state)
+{
+    (void)state;
+    struct story story = lost_quorum();
+    story.request.level--;
+    expect_refusal(story, TN_HINDRANCE_LEVEL);
+    story = lost_quorum();
+    story.status.can_vote = false;
+    expect_refusal(story, TN_HINDRANCE_CANNOT_VOTE);
+    for (enum tn__copy_kind kind = TN_COPY_WHOLE + 1; kind < TN_COPY_KINDS_END; kind++) {
+        story = lost_quorum();
+        story.status.copy.kind = kind;
+        expect_refusal(story, TN_HINDRANCE_COPY);
+    }
+    story = lost_quorum();
+    story.status.has_quorum = true;
+    expect_refusal(story, TN_HINDRANCE_HAS_QUORUM);
+    story.request.state_id = BACKUP_ID;
+    expect_refusal(story, TN_HINDRANCE_NOT_STORED);
+    story.request.stored_id = BACKUP_ID;
+    story.status.copy.kind = TN_COPY_HALTED;
+    assert_int_equal(next(&story).kind, TN_REFOUNDING_PROPOSE);
+    story.status.copy.kind = TN_COPY_CANNOT_SAVE;
+    expect_refusal(story, TN_HINDRANCE_COPY);
+}
+
+static void G12_each_member_of_a_free_group_confirms_or_is_gone(void **state)
+{
+    (void)state;
+    struct story story = ended();
+    story.status.may_be_free = true;
+    story.request.confirmed = A | B | C;
+    story.request.gone = D;
+    expect_refusal(story, TN_HINDRANCE_NOT_GONE);
+    story.request.gone = D | E;
+    assert_int_equal(next(&story).kind, TN_REFOUNDING_STORE);
+    story.status.connected |= E; /* so it is not gone */
+    assert_int_equal(next(&story).kind, TN_REFOUNDING_CONFIRM);
+    story.request.confirmed |= E;
+    assert_int_equal(next(&story).kind, TN_REFOUNDING_STORE);
+}
+
+static void G12_a_request_refounds_at_most_once(void **state)
+{
+    (void)state;
+    struct story story = lost_quorum();
+    story.status.placement.key += TN_GROUP_KEY_STEP;
+    story.status.founding = (struct tn__founding){.voters = C, .state_id = OWN_ID};
+    assert_true(next(&story).kind == TN_REFOUNDING_DONE && next(&story).error == TN_OK);
+    story.request.state_id = BACKUP_ID;
+    expect_refusal(story, TN_HINDRANCE_OTHER_KEY);
+    story.status.founding.state_id = BACKUP_ID;
+    assert_true(next(&story).kind == TN_REFOUNDING_DONE && next(&story).error == TN_OK);
+    story.status.founding.voters = A;
+    expect_refusal(story, TN_HINDRANCE_OTHER_KEY);
+}
+
+static void A_repeated_command_only_waits(void **state)
+{
+    (void)state;
+    struct tn__refounding_status status = lost_quorum().status;
+    status.has_quorum = true;
+    assert_false(tn__refounding_is_repeated(&status, 0));
+    status.founding.state_id = OWN_ID;
+    assert_true(tn__refounding_is_repeated(&status, 0));
+    assert_false(tn__refounding_is_repeated(&status, BACKUP_ID));
+    status.has_quorum = false;
+    assert_false(tn__refounding_is_repeated(&status, 0));
+    status.founding.state_id = BACKUP_ID;
+    assert_true(tn__refounding_is_repeated(&status, BACKUP_ID));
+    status.placement.members = 0;
+    assert_false(tn__refounding_is_repeated(&status, BACKUP_ID));
+}
+
+static void The_default_source_has_the_highest_commit_index_and_then_prefix(void **state)
+{
+    (void)state;
+    const struct tn__group_copy copies[] = {{TN_COPY_WITNESS, 50, 50}, {TN_COPY_DIFFERS, 40, 40},
+                                            {TN_COPY_WHOLE, 9, 30},    {TN_COPY_WHOLE, 10, 11},
+                                            {TN_COPY_WHOLE, 10, 12},   {TN_COPY_WHOLE, 10, 10}};
+    assert_int_equal(tn__refounding_pick_source(copies, 2), -1);
+    assert_int_equal(tn__refounding_pick_source(copies, 4), 3);
+    assert_int_equal(tn__refounding_pick_source(copies, 6), 4);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(G12_the_steps_come_in_their_order),
+        cmocka_unit_test(G12_a_request_is_refused_before_the_key_ends),
+        cmocka_unit_test(G12_each_member_of_a_free_group_confirms_or_is_gone),
+        cmocka_unit_test(G12_a_request_refounds_at_most_once),
+        cmocka_unit_test(A_repeated_command_only_waits),
+        cmocka_unit_test(The_default_source_has_the_highest_commit_index_and_then_prefix)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
