@@ -520,7 +520,8 @@ void tn__judge_ended(struct tn__log_judge *judge, const struct tn__sight *sight)
             BROKEN("N4", COMMAND " was refused by no slot", sight->word);
         }
         bool is_lost = operation->key != sight->key &&
-                       tn__judged_group_of(judge, tn__smaller(operation->key, sight->key))->is_refounded;
+                       tn__judged_group_of(judge, (uint32_t)tn__smaller(operation->key, sight->key))
+                           ->is_refounded;
         if (error != TN_ERROR_EVICTED && operation->slot != 0 && !is_lost) {
             BROKEN(is_refused ? "S2" : "N4", COMMAND " is refused and stands in slot %" PRIu64,
                    sight->word, operation->slot);
