@@ -443,8 +443,8 @@ enum tn_halt {
      * id. For a retired machine, register one that discards its values and its saved state: see
      * docs/guides/upgrade_commands.md. */
     TN_HALT_MACHINE,
-    /* This member has left the group, and deletes its log. Calls end with TN_ERROR_NOT_IN_GROUP.
-     * The member has no vote, and the node stays healthy. See group_members.h. */
+    /* This member has left the group, or an operator has repaired it. Calls end with
+     * TN_ERROR_NOT_IN_GROUP. The member has no vote, and stays healthy. See group_members.h. */
     TN_HALT_LEFT,
     /* The key-value store differs from that of a majority. A program's group never has this. */
     TN_HALT_DIFFERS,

@@ -66,7 +66,7 @@ TN_EXPORT int tn_node_group_members(struct tn_node *node, uint32_t id,
 
 /* Found a group on these members, before a program opens it. The option `members` of
  * tn_group_open() does the same. A dissolved group begins anew, with slot 1. Further error:
- * TN_ERROR_CONFLICT (the group exists, with other members). */
+ * TN_ERROR_CONFLICT (the group exists with other members, or an operator repairs it). */
 TN_EXPORT int tn_node_group_found(struct tn_node *node, uint32_t id, const char *members,
                                   tn_time timeout_ns, char *why, size_t why_size);
 
@@ -84,8 +84,8 @@ TN_EXPORT int tn_node_group_change(struct tn_node *node, uint32_t id, const char
                                    size_t why_size);
 
 /* Dissolve a group: it has no members any more, and commits nothing. This cannot be undone. It is
- * the way out if a majority of the group is lost for good, since the cluster keeps each member that
- * is still in a group. Where it is open, calls end with TN_ERROR_NOT_IN_GROUP. Its data stays until
+ * for a group that has lost its majority for good and is not needed; `tenure groups recover` keeps
+ * one that is. Where it is open, calls end with TN_ERROR_NOT_IN_GROUP. Its data stays until
  * tn_group_delete(). Further error: TN_ERROR_HELD (it has a quorum and a leader: close it). */
 TN_EXPORT int tn_node_group_dissolve(struct tn_node *node, uint32_t id, tn_time timeout_ns,
                                      char *why, size_t why_size);

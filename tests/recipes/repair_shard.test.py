@@ -27,7 +27,8 @@ suite = tap.Suite()
 
 class Member:
     def __init__(self, name, peers, port, tool_port):
-        self.name, self.endpoint, self.tool_port = name, f"127.0.0.1:{port}", f"127.0.0.1:{tool_port}"
+        self.name, self.endpoint = name, f"127.0.0.1:{port}"
+        self.tool_port = f"127.0.0.1:{tool_port}"
         self.flags = ["--name", name, "--peers", peers, "--place", "a,b,c,d,e", "--port", str(port),
                       "--listen-client", self.tool_port]
         self.log = SCRATCH / f"{name}.log"
@@ -152,7 +153,8 @@ def lost_quorum(members):
                 [dict.fromkeys("abc", f"ok {one.sums[-1]}") for one in adders])
     status, out, err = run([TENURE, "log", "dump", SCRATCH / "d.tenure/00000007.former.log",
                             "--values"])
-    suite.check("a former log shows its values", status == 0 and key_in(7, "adder") in out, out + err)
+    suite.check("a former log shows its values", status == 0 and key_in(7, "adder") in out,
+                out + err)
 
 
 @GUIDE.tests("A bad command", "A crash loop", "An interrupted repair")

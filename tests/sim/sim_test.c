@@ -108,21 +108,32 @@ static void No_seed_of_key_value_stores_breaks_an_invariant(void **state)
     assert_true(run_many(TN_WORKLOAD_STORE, 30, 0) > 1000);
 }
 
-static void No_seed_of_recoveries_breaks_an_invariant_and_each_kind_happens(void **state)
+static void run_until_each_kind_happens(enum tn__workload workload, enum tn__scope scope)
 {
-    (void)state;
     uint64_t missing = 0;
     for (uint32_t i = 0; i < TN_CHANGES_COUNT; i++) {
-        missing |= tn__change_states[i].scope == TN_SCOPE_RECOVERY ? 1ULL << i : 0;
+        missing |= tn__change_states[i].scope == scope ? 1ULL << i : 0;
     }
     for (uint64_t seed = SEED_FIRST; missing != 0 || seed < SEED_FIRST + 20; seed++) {
         struct tn__simulation_result result;
         assert_in_range(seed, SEED_FIRST, SEED_FIRST + 400);
-        run(TN_WORKLOAD_RECOVERY, seed, 0, &result);
+        run(workload, seed, 0, &result);
         for (uint32_t i = 0; i < TN_CHANGES_COUNT; i++) {
             missing &= result.counts.changes[i] != 0 ? ~(1ULL << i) : UINT64_MAX;
         }
     }
+}
+
+static void No_seed_of_recoveries_breaks_an_invariant_and_each_kind_happens(void **state)
+{
+    (void)state;
+    run_until_each_kind_happens(TN_WORKLOAD_RECOVERY, TN_SCOPE_RECOVERY);
+}
+
+static void No_seed_of_repaired_groups_breaks_an_invariant_and_each_kind_happens(void **state)
+{
+    (void)state;
+    run_until_each_kind_happens(TN_WORKLOAD_REPAIRS, TN_SCOPE_REPAIRS);
 }
 
 static void No_seed_of_witnesses_and_moving_groups_breaks_an_invariant(void **state)
@@ -223,6 +234,7 @@ int main(void)
         cmocka_unit_test(No_seed_of_whole_nodes_breaks_an_invariant_and_every_fault_happens),
         cmocka_unit_test(No_seed_of_key_value_stores_breaks_an_invariant),
         cmocka_unit_test(No_seed_of_recoveries_breaks_an_invariant_and_each_kind_happens),
+        cmocka_unit_test(No_seed_of_repaired_groups_breaks_an_invariant_and_each_kind_happens),
         cmocka_unit_test(No_seed_of_witnesses_and_moving_groups_breaks_an_invariant),
         cmocka_unit_test(Lease_times_change_under_faults),
         cmocka_unit_test(G6_the_only_member_moves_and_an_old_list_holds_a_newcomer_back),

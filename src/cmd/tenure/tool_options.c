@@ -244,7 +244,8 @@ static const struct tn__flags_command command_table[] = {
                      .epilogue =
                          "list shows the groups, dump prints each record, verify checks every "
                          "byte.\nWith --values, dump shows what a state machine gets. That may "
-                         "include secrets.\nStatus: 0 whole, 1 damaged or not readable, 2 wrong "
+                         "include secrets.\ndump also takes the file *.former.log of a repaired "
+                         "group.\nStatus: 0 whole, 1 damaged or not readable, 2 wrong "
                          "usage.\n"},
     [TN_TOOL_VERSION] = {.name = "version",
                          .arguments = "",
@@ -700,9 +701,9 @@ static const struct tn__flag option_table[] = {
     TN_FLAG(TEXT, "members", "recover, restore: the new members, in place of the\nsurvivors",
             .argument = "NAMES", .has_no_variable = true, .commands = ON(TN_TOOL_GROUPS)),
     TN_FLAG(TEXT, "gone",
-            "recover, restore: these members of a group in the\nmode FREE are switched off for good",
+            "recover, restore: these members of a group in the\nmode FREE are off for good",
             .argument = "NAMES", .has_no_variable = true, .commands = ON(TN_TOOL_GROUPS)),
-    TN_FLAG(SWITCH, "again", "recover, restore: begin anew, also if an earlier\ncommand has done so",
+    TN_FLAG(SWITCH, "again", "recover, restore: begin anew, also if an earlier\ncommand did so",
             .has_no_variable = true, .commands = ON(TN_TOOL_GROUPS)),
     TN_FLAG(NUMBER, "from", "dump: only slots from this one on", .argument = "SLOT",
             .commands = ON(TN_TOOL_LOG)),

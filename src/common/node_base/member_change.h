@@ -49,7 +49,7 @@ enum tn__order_kind {
     TN_ORDER_CHANGE_GROUP,
     TN_ORDER_DISSOLVE_GROUP,
     TN_ORDER_CANCEL_GROUP,
-    TN_ORDER_REFOUND_GROUP, /* G12: `added` are its new members, and `removed` those that are gone */
+    TN_ORDER_REFOUND_GROUP, /* G12: `added` are its new members, and `removed` the gone ones */
 };
 
 /* A requested membership change. The requester gets its response when the change is complete

@@ -10,9 +10,7 @@
 #include "common/base/bytes.h"
 #include "common/os/thread.h"
 #include "node/backup/group_backup.h"
-#include "node/replica/members/replica_refounding.h"
 #include "node/runtime/group/node_group_refounding.h"
-#include "node/runtime/node_internal.h"
 
 #define PATIENCE_S 30
 
@@ -98,7 +96,7 @@ static int begin_upload(struct tn__group_upload **upload, struct tn_node *node,
         free(made);
         return TN_ERROR_NO_MEMORY;
     }
-    made->state = tn__replica_first_state(node->replica, part->key, part->state_id);
+    made->state = tn__node_first_state(node, part->key, part->state_id);
     made->place = tn__node_place(node);
     made->place.is_cancelled = is_upload_cancelled;
     made->place.context = made;
@@ -125,7 +123,7 @@ int tn__group_upload_add(struct tn__group_upload **upload, struct tn_node *node,
     if (has_ended && is_same && part->offset != 0) {
         int error = own->error;
         if (error == TN_OK) {
-            tn__replica_first_state_stored(node->replica, &own->state);
+            tn__node_first_state_stored(node, &own->state);
         }
         tn__group_upload_free(upload);
         return error;

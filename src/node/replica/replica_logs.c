@@ -171,6 +171,16 @@ static void leave_order(struct tn__replica *replica, const struct tn__replica_gr
             (replica->groups_count - rank) * sizeof(replica->order[0]));
 }
 
+static void follow_link_times(struct tn__replica *replica, struct tn__replica_group *group)
+{
+    tn__log_follow_round_trips(group->log, &replica->round_trips);
+    tn__log_follow_bulk_pings(group->log, &replica->links.pings);
+    if (group->executor != NULL) {
+        group->executor->transfer.options.round_trips = &replica->round_trips;
+        group->executor->transfer.options.pings = &replica->links.pings;
+    }
+}
+
 int tn__replica_add(struct tn__replica *replica, const struct tn__replica_group_options *options,
                     tn_time now, uint64_t random)
 {
@@ -204,12 +214,7 @@ int tn__replica_add(struct tn__replica *replica, const struct tn__replica_group_
         .look_at = TN_TIME_NEVER,
         .holders_before = replica->notes->holders_until, /* this group's, or later */
     };
-    tn__log_follow_round_trips(group->log, &replica->round_trips);
-    tn__log_follow_bulk_pings(group->log, &replica->links.pings);
-    if (group->executor != NULL) {
-        group->executor->transfer.options.round_trips = &replica->round_trips;
-        group->executor->transfer.options.pings = &replica->links.pings;
-    }
+    follow_link_times(replica, group);
     struct tn_log_status status;
     tn_log_status(group->log, now, &status);
     group->comparison.own = (struct tn__settings){

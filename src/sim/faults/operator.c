@@ -190,7 +190,8 @@ static void act(struct tn__faults *faults, uint32_t process)
     bool gives_orders = !faults->is_calm || op->orders_left > 0;
     if (op->newcomer.state == TN_NEWCOMER_ASKS && tn__faults_below(faults, 4) != 0) {
         ask_for_admission(faults, process);
-    } else if (tn__operator_regrow(faults, process) || tn__operator_repair_groups(faults, process) ||
+    } else if (tn__operator_regrow(faults, process) ||
+               tn__operator_repair_groups(faults, process) ||
                tn__operator_found_anew(faults, process)) {
         faults->hits[TN_FAULT_MEMBERS]++;
     } else if (gives_orders && faults->world->now >= op->order_at) {

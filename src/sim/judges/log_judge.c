@@ -622,7 +622,8 @@ void tn__log_judge_see(void *context, const struct tn__sight *sight)
     if (judged[sight->kind] != NULL && !tn__world_is_mistaken(judge->world, sight->process)) {
         judged[sight->kind](judge, sight);
     }
-    if (judge->world->options.refounds != 0 && !tn__world_is_mistaken(judge->world, sight->process)) {
+    if (judge->world->options.refounds != 0 &&
+        !tn__world_is_mistaken(judge->world, sight->process)) {
         tn__judge_refounding(judge, sight);
     }
 }

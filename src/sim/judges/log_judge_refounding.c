@@ -121,12 +121,14 @@ void tn__judge_founding(struct tn__log_judge *judge, uint32_t key, uint32_t stat
                          "key %u is founded, and its predecessor has not ended for that", key);
     }
     if (state_id != 0 && state == NULL) {
-        tn__world_object(world, TN_WORLD_NONE, "G12.stored", "no member has the state of key %u", key);
+        tn__world_object(world, TN_WORLD_NONE, "G12.stored", "no member has the state of key %u",
+                         key);
     }
     if (state == NULL) {
         return;
     }
-    world->counts.changes[state_id % 2 != 0 ? TN_CHANGE_GROUP_RESTORED : TN_CHANGE_GROUP_RECOVERED]++;
+    world->counts
+        .changes[state_id % 2 != 0 ? TN_CHANGE_GROUP_RESTORED : TN_CHANGE_GROUP_RECOVERED]++;
     close_formers(judge, group);
     inherit_slots(judge, group, state);
     for (uint32_t i = 0; i < world->nodes_count; i++) {
@@ -139,7 +141,8 @@ bool tn__judged_may_be_revived(struct tn__log_judge *judge, const struct tn__jud
                                uint64_t slot)
 {
     uint64_t digest = tn__judged_slot_at(judge, group->key, slot)->chosen;
-    while (group->has_first_state && slot <= tn__larger(group->origin.kept_max, group->origin.decided)) {
+    while (group->has_first_state &&
+           slot <= tn__larger(group->origin.kept_max, group->origin.decided)) {
         group = tn__judged_group_of(judge, group->former_key);
         const struct tn__judged_slot *former = tn__judged_slot_at(judge, group->key, slot);
         if (former->is_chosen && former->chosen != digest) {
@@ -158,12 +161,13 @@ static void see_lease_items(struct tn__log_judge *judge, const struct tn__sight 
     for (uint32_t i = 0; (group = tn__judged_group_at(judge, i)) != NULL; i++) {
         char name[TN_NAME_BYTES_MAX];
         uint32_t length = tn__group_lease_name(group->key, name);
-        for (uint32_t k = 0; k < event->items_count && (group->know_end >> sight->process & 1U) != 0;
-             k++) {
+        for (uint32_t k = 0;
+             k < event->items_count && (group->know_end >> sight->process & 1U) != 0; k++) {
             const struct tn_message *item = &event->items[k];
             if ((item->kind == TN_MESSAGE_PREPARE || item->kind == TN_MESSAGE_ACCEPT) &&
                 item->name_bytes == length && memcmp(item->name, name, length) == 0) {
-                BROKEN("G12.refused", "it votes on the lease of key %u, which has ended", group->key);
+                BROKEN("G12.refused", "it votes on the lease of key %u, which has ended",
+                       group->key);
             }
         }
     }

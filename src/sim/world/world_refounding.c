@@ -47,9 +47,8 @@ void tn__sim_show_first_state(struct tn__world_group *group)
         return;
     }
     uint64_t highest = tn__world_log_status(process->world, process->index, group->index).proposed;
-    struct tn__world_origin origin = {.key = group->key,
-                                      .committed = first->slot,
-                                      .covered = group->executor->ahead_upto};
+    struct tn__world_origin origin = {
+        .key = group->key, .committed = first->slot, .covered = group->executor->ahead_upto};
     for (uint64_t slot = first->slot + 1; slot <= highest; slot++) {
         if (tn__log_find_accepted(group->log, slot, &entry)) {
             origin.entries = tn__grown(origin.entries, origin.entries_count, sizeof(entry));

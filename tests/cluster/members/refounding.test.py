@@ -150,7 +150,8 @@ def bad_backups(members, backup):
     ends("so is one that is cut", groups(members, "restore", 0, cut), 1, str(cut))
     ends("and a missing one", groups(members, "restore", 0, SCRATCH / "none"), 1, "no readable")
     request = {"group": 0, "founding": 1, "state": 3}
-    assert a.request("POST", "/v1/groups/upload", **request, offset=0, blob="AAAAAAAA").status == 200
+    answer = a.request("POST", "/v1/groups/upload", **request, offset=0, blob="AAAAAAAA")
+    assert answer.status == 200
     suite.check("a member refuses bytes that are no backup", wait_for(lambda: a.request(
         "POST", "/v1/groups/upload", **request, offset=6, blob="").status == 409))
     equal("and a state that it has not stored",
@@ -172,7 +173,8 @@ def crash_loop(members, backup):
     for member in a, b:
         member.do("open", 0)
         begin_anew(member, 0)
-    ends("a closed group is restored, and moves to other members", groups(members, *words), 0, "a, c")
+    ends("a closed group is restored, and moves to other members", groups(members, *words), 0,
+         "a, c")
     equal("they have the backup's state, with its files",
           [(one.counts(0)[:2], one.has_ballast()) for one in (a, c)], [([2, 1], True)] * 2)
 

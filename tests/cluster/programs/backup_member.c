@@ -242,6 +242,28 @@ static int close_group(void)
     return tn_group_close(groups[number(1)]);
 }
 
+/* left GROUP */
+static int show_left(void)
+{
+    struct tn_group_members members = {0};
+    int error = tn_node_group_members(node, (uint32_t)number(1), &members);
+    snprintf(text, sizeof(text), "%d", members.has_left);
+    return error;
+}
+
+/* discard GROUP: empty the machines of a closed group. */
+static int discard_state(void)
+{
+    counts[number(1) + 2] = 0;
+    if (number(1) != 0) {
+        return TN_OK;
+    }
+    FILE *file = fopen("state", "w");
+    tn_assert(file != NULL && fputs("0 0\n", file) >= 0 && fclose(file) == 0);
+    read_state();
+    return truncate("ballast", 0) == 0 ? TN_OK : TN_ERROR_IO;
+}
+
 /* add GROUP MACHINE [CLIENT SEQUENCE]. Machine 0 registers a client. */
 static int add(void)
 {
@@ -316,7 +338,8 @@ static int run_command(char *line)
         {"open", open_group},    {"close", close_group},   {"add", add},
         {"trap", set_trap},      {"bad", add_bad_value},   {"read", read_counts},
         {"pinned", show_pinned}, {"backup", backup},       {"pack", pack},
-        {"restore", restore},    {"pin", set_names_files}, {"first", set_first_machine}};
+        {"restore", restore},    {"pin", set_names_files}, {"first", set_first_machine},
+        {"left", show_left}, {"discard", discard_state}};
     line[strcspn(line, "\n")] = text[0] = '\0';
     for (words_count = 0; line != NULL && words_count < 8; words_count++) {
         words[words_count] = strsep(&line, " ");

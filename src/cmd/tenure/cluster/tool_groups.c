@@ -70,12 +70,12 @@ static bool lacks_quorum(const json_t *group)
 
 static const char *state_of(const json_t *group)
 {
-    return tn__json_flag(group, "repairing")                       ? "repairing"
+    return tn__json_flag(group, "repairing")                         ? "repairing"
            : json_array_size(json_object_get(group, "members")) == 0 ? "dissolved"
-           : lacks_quorum(group)                                   ? "no quorum"
-           : !tn__json_flag(group, "settled")                      ? "changing"
-           : !is_open_at_majority(group)                           ? "not open"
-                                                                   : "settled";
+           : lacks_quorum(group)                                     ? "no quorum"
+           : !tn__json_flag(group, "settled")                        ? "changing"
+           : !is_open_at_majority(group)                             ? "not open"
+                                                                     : "settled";
 }
 
 static void add_group(struct tn__table *table, const json_t *group)
@@ -415,5 +415,6 @@ int tn__tool_groups(struct tn__tool *tool)
         tool, TN_CMD_USAGE, "usage",
         "write: tenure groups [GROUP], tenure groups found|add|remove GROUP "
         "MEMBERS, tenure groups replace GROUP OLD NEW, tenure groups cancel|dissolve|recover "
-        "GROUP, or tenure groups restore GROUP FILE. GROUP is a number, and MEMBERS are names with commas: a,b,c");
+        "GROUP, or tenure groups restore GROUP FILE. GROUP is a number, and MEMBERS are names with "
+        "commas: a,b,c");
 }

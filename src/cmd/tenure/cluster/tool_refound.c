@@ -33,10 +33,10 @@ struct refounding {
     struct tn__tool *tool;
     uint32_t id;
     const char *path;
-    uint32_t state_id; /* of the backup */
-    uint64_t slot;     /* likewise */
-    tn_time end;       /* of --within */
-    tn_time note_at;   /* when to print what the command waits for */
+    uint32_t state_id;                      /* of the backup */
+    uint64_t slot;                          /* likewise */
+    tn_time end;                            /* of --within */
+    tn_time note_at;                        /* when to print what the command waits for */
     json_t *answers[TN_CALL_ENDPOINTS_MAX]; /* of /v1/groups/copy, by endpoint; NULL: none */
     struct tn__group_copy copies[TN_CALL_ENDPOINTS_MAX];
     const json_t *group; /* the answer that counts for the group as a whole */
@@ -138,7 +138,8 @@ static int fetch_copies(struct refounding *job)
     if (tn__tool_call(job->tool, "GET", path, NULL, NULL, &answer, &status) != TN_OK) {
         return status;
     }
-    bool is_old = answer.status == 404 && strstr(tn__refusal_message(answer.json), "founded") == NULL;
+    bool is_old =
+        answer.status == 404 && strstr(tn__refusal_message(answer.json), "founded") == NULL;
     if (is_old || tn__json_number(answer.json, "level", INT32_MAX) < TN_FEATURE_REFOUNDING) {
         json_decref(answer.json);
         return tn__tool_fail(job->tool, TN_CMD_FAILED, "refused",
@@ -168,7 +169,8 @@ static int fetch_copies(struct refounding *job)
 static int32_t find_endpoint(const struct refounding *job, const char *name)
 {
     for (int32_t i = 0; i < TN_CALL_ENDPOINTS_MAX; i++) {
-        if (job->answers[i] != NULL && strcmp(tn__json_text(job->answers[i], "name", ""), name) == 0) {
+        if (job->answers[i] != NULL &&
+            strcmp(tn__json_text(job->answers[i], "name", ""), name) == 0) {
             return i;
         }
     }
@@ -232,7 +234,8 @@ static const char *pick_members(struct refounding *job)
         if (!tn__json_flag(member, "leaving")) {
             tn__text_add(&names, "%s%s", job->members[0] != '\0' ? "," : "", name);
         }
-        unasked = find_endpoint(job, name) < 0 && !tn__json_flag(member, "witness") ? name : unasked;
+        unasked =
+            find_endpoint(job, name) < 0 && !tn__json_flag(member, "witness") ? name : unasked;
     }
     if (tn__flag_given(&job->tool->options, "members")) {
         (void)snprintf(job->members, sizeof(job->members), "%s",
@@ -255,8 +258,8 @@ static int32_t pick_receiver(const struct refounding *job)
 static int pick_source(struct refounding *job)
 {
     const struct tn__tool *tool = job->tool;
-    const char *from = tn__flag_given(&tool->options, "from") ? tn__flag_text(&tool->options, "from")
-                                                              : NULL;
+    const char *from =
+        tn__flag_given(&tool->options, "from") ? tn__flag_text(&tool->options, "from") : NULL;
     const char *unasked = pick_members(job);
     bool recovers = job->path == NULL;
     job->source = from != NULL ? find_endpoint(job, from)
@@ -305,12 +308,13 @@ static void print_plan(const struct refounding *job)
         before += !is_witness && !tn__json_flag(member, "leaving");
         after -= is_witness && is_named(job->members, tn__json_text(member, "name", ""));
     }
-    tn__cmd_print(stdout,
-                  "\nGroup %u begins anew on %s, with the state of %s up to slot %llu. Later "
-                  "writes may be lost, also acknowledged ones.\n",
-                  job->id, job->members,
-                  job->path != NULL ? job->path : tn__json_text(job->answers[job->source], "name", "?"),
-                  (unsigned long long)(job->path != NULL ? job->slot : job->copies[job->source].kept));
+    tn__cmd_print(
+        stdout,
+        "\nGroup %u begins anew on %s, with the state of %s up to slot %llu. Later "
+        "writes may be lost, also acknowledged ones.\n",
+        job->id, job->members,
+        job->path != NULL ? job->path : tn__json_text(job->answers[job->source], "name", "?"),
+        (unsigned long long)(job->path != NULL ? job->slot : job->copies[job->source].kept));
     if (after < before) {
         tn__cmd_print(stdout,
                       "It has fewer copies than before: %u of %u. Name more members with "
@@ -436,8 +440,9 @@ static int await_members(struct refounding *job, json_t **group)
             return tn__tool_refused(job->tool, &answer);
         }
         if (found != NULL && json_array_size(json_object_get(found, "members")) == 0) {
-            status = tn__tool_fail(job->tool, TN_CMD_FAILED, "conflict",
-                                   "another command has ended group %u: see tenure groups", job->id);
+            status =
+                tn__tool_fail(job->tool, TN_CMD_FAILED, "conflict",
+                              "another command has ended group %u: see tenure groups", job->id);
         } else if (tn__json_flag(found, "settled")) {
             *group = json_incref(found);
         } else {

@@ -22,6 +22,8 @@
 #include "paxos/disk/wal_scan.h"
 #include "cmd/tenure/calls/tool_store.h"
 #include "node/replica/apply/log_envelope.h"
+#include "node/replica/durable/entry_file.h"
+#include "node/replica/durable/retirement.h"
 
 struct log_segment {
     uint64_t batches;
@@ -241,6 +243,30 @@ static json_t *entry_json(const struct tn_log_entry *entry)
     return object;
 }
 
+static json_t *shown_entry_json(const struct log_view *view, uint32_t index)
+{
+    struct shown_value value;
+    json_t *entry = entry_json(&view->entries[index]);
+    if (find_value(view, index, &value)) {
+        json_object_set_new(entry, "machine", json_integer(value.machine));
+        json_object_set_new(entry, "data",
+                            tn__json_encode((const char *)value.bytes.at, value.bytes.count));
+    }
+    return entry;
+}
+
+static void print_entry(const struct log_view *view, uint32_t index)
+{
+    const struct tn_log_entry *entry = &view->entries[index];
+    struct shown_value value;
+    printf("    slot %llu %s, %u bytes, digest %08x\n", (unsigned long long)entry->slot,
+           value_name(entry->value.kind), (unsigned)entry->value.bytes,
+           (unsigned)entry->value.digest);
+    if (find_value(view, index, &value)) {
+        print_value(value);
+    }
+}
+
 /* The log names a group by its id and, in the upper half, by how often it was deleted. */
 static uint32_t id_of(const struct tn__wal_record *record)
 {
@@ -257,17 +283,9 @@ static void dump_json(const struct log_view *view, const struct tn__wal_batch_he
 {
     json_t *entries = json_array();
     for (uint32_t i = 0; i < record->count; i++) {
-        if (view->entries[i].slot < view->from) {
-            continue;
+        if (view->entries[i].slot >= view->from) {
+            json_array_append_new(entries, shown_entry_json(view, i));
         }
-        struct shown_value value;
-        json_t *entry = entry_json(&view->entries[i]);
-        if (find_value(view, i, &value)) {
-            json_object_set_new(entry, "machine", json_integer(value.machine));
-            json_object_set_new(entry, "data",
-                                tn__json_encode((const char *)value.bytes.at, value.bytes.count));
-        }
-        json_array_append_new(entries, entry);
     }
     tn__tool_print(json_pack("{s:I, s:I, s:I, s:b, s:I, s:I, s:s, s:o, s:I, s:I, s:o}", "segment",
                              (json_int_t)place.segment, "offset", (json_int_t)place.offset, "batch",
@@ -297,16 +315,8 @@ static void dump_text(const struct log_view *view, const struct tn__wal_batch_he
         (unsigned long long)ballot->attempt, (unsigned)ballot->node,
         (unsigned long long)record->committed);
     for (uint32_t i = 0; i < record->count; i++) {
-        const struct tn_log_entry *entry = &view->entries[i];
-        if (entry->slot < view->from) {
-            continue;
-        }
-        struct shown_value value;
-        printf("    slot %llu %s, %u bytes, digest %08x\n", (unsigned long long)entry->slot,
-               value_name(entry->value.kind), (unsigned)entry->value.bytes,
-               (unsigned)entry->value.digest);
-        if (find_value(view, i, &value)) {
-            print_value(value);
+        if (view->entries[i].slot >= view->from) {
+            print_entry(view, i);
         }
     }
 }
@@ -331,6 +341,58 @@ static int on_record(void *context, const struct tn__wal_batch_head *head,
         dump_text(view, head, record, place);
     }
     return TN_OK;
+}
+
+/* ---- The former log of a repaired group ------------------------------------------------------ */
+
+/* The file's name has the group's key. */
+static bool is_former_log(const char *path, uint32_t *key)
+{
+    char expected[TN_CHECKPOINT_NAME_BYTES];
+    const char *slash = strrchr(path, '/');
+    const char *name = slash != NULL ? slash + 1 : path;
+    *key = (uint32_t)strtoul(name, NULL, 16);
+    tn__former_name(expected, *key, TN_FORMER_LOG);
+    return strcmp(name, expected) == 0;
+}
+
+static int on_former_entry(void *context, const struct tn_log_entry *entry, const void *payload)
+{
+    struct log_view *view = context;
+    view->entries[0] = *entry;
+    view->values[0] = payload;
+    if (entry->slot >= view->from && view->tool->json) {
+        tn__tool_print(shown_entry_json(view, 0));
+    } else if (entry->slot >= view->from) {
+        print_entry(view, 0);
+    }
+    return TN_OK;
+}
+
+static int dump_former_log(struct log_view *view, const char *path, uint32_t key)
+{
+    char why[200] = "";
+    char name[TN_CHECKPOINT_NAME_BYTES];
+    struct tn__checkpoint_place place = {.files = tn__file_posix(), .memory = tn__memory_heap};
+    const struct tn__files *files = &place.files;
+    struct tn_checkpoint *from = NULL;
+    tn__former_name(name, key, TN_FORMER_LOG);
+    size_t length = strlen(path) - strlen(name);
+    char *folder = length > 0 ? strndup(path, length) : strdup(".");
+    int error = folder == NULL ? TN_ERROR_NO_MEMORY
+                               : files->operations->open_directory(files->context, folder, false,
+                                                                   &place.directory);
+    free(folder);
+    if (error == TN_OK) {
+        error = tn__checkpoint_open(&from, &place, name, NULL, key, why, sizeof(why));
+        error = error == TN_OK ? tn__entry_file_read(from, on_former_entry, view) : error;
+        tn__checkpoint_close(from);
+        files->operations->close(files->context, place.directory);
+    }
+    return error == TN_OK ? TN_CMD_DONE
+                          : tn__tool_fail(view->tool, TN_CMD_FAILED, "unreadable",
+                                          "%s cannot be read: %s", path,
+                                          *why != '\0' ? why : tn__backup_file_error(error));
 }
 
 /* ---- list and verify ----------------------------------------------------------------------- */
@@ -530,7 +592,10 @@ int tn__tool_log(struct tn__tool *tool)
         view->any_group = !tn__flag_given(options, "group");
         view->group = (uint32_t)tn__flag_number(options, "group");
         view->from = tn__flag_number(options, "from");
-        status = run(view, action, options->arguments[1]);
+        uint32_t key;
+        const char *path = options->arguments[1];
+        status = dump && is_former_log(path, &key) ? dump_former_log(view, path, key)
+                                                   : run(view, action, path);
     }
     if (view != NULL) {
         free(view->segments);

@@ -25,9 +25,9 @@ static void name_waiting(char name[TN_CHECKPOINT_NAME_BYTES], uint32_t key, char
 
 bool tn__first_state_is_waiting(const char *suffix)
 {
-    return strlen(suffix) == 10 && (suffix[1] == WAITING_SCRATCH || suffix[1] == WAITING_PREFIX ||
-                                    suffix[1] == WAITING_UNFINISHED ||
-                                    suffix[1] == WAITING_CHECKPOINT);
+    return strlen(suffix) == 10 &&
+           (suffix[1] == WAITING_SCRATCH || suffix[1] == WAITING_PREFIX ||
+            suffix[1] == WAITING_UNFINISHED || suffix[1] == WAITING_CHECKPOINT);
 }
 
 /* ---- Storing --------------------------------------------------------------------------------- */

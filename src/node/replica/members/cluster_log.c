@@ -210,7 +210,8 @@ static int mark_placement(const struct tn__cluster_log *cluster_log,
     const struct tn__placement *placement = &value->placement;
     if (value->state_id != 0) {
         const struct tn__refounded refounded = {.key = placement->key,
-                                                .source = (uint32_t)__builtin_ctz(placement->voters),
+                                                .source =
+                                                    (uint32_t)__builtin_ctz(placement->voters),
                                                 .state_id = value->state_id};
         return tn__retirement_mark_refounding(cluster_log->place, refounded);
     }

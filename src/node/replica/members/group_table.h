@@ -18,7 +18,7 @@ struct tn__founding {
     uint32_t state_id; /* G12: of the first state, which the only voter has; 0: there is none */
 };
 
-/* The ballot of slot 1, and of a first state's entries. It is below all that a proposer can have. */
+/* The ballot of slot 1, and of a first state's entries. It is below that of each proposer. */
 #define TN_FOUNDING_BALLOT ((struct tn_log_ballot){.node = 1})
 
 /* One value of the cluster log. It founds groups, places one, or does both. */

@@ -219,7 +219,8 @@ static struct tn__order_verdict plan_group_order(struct tn__replica *replica,
     const struct tn__order_verdict wait = {.kind = TN_PLAN_WAIT};
     struct tn__members_order *order = &change->order;
     struct tn__placement placement;
-    bool needs_names = order->kind != TN_ORDER_DISSOLVE_GROUP && order->kind != TN_ORDER_CANCEL_GROUP;
+    bool needs_names =
+        order->kind != TN_ORDER_DISSOLVE_GROUP && order->kind != TN_ORDER_CANCEL_GROUP;
     if (needs_names && is_empty(order->added) && is_empty(order->removed)) {
         return tn__order_verdict_of(TN_ERROR_INVALID);
     }

@@ -228,7 +228,8 @@ static int give_first_state(struct tn__replica_group *group, const struct tn__gr
     executor->first.state = tn__replica_first_state(group->replica, group->id, id);
     for (uint64_t slot = copy->committed + 1; slot <= copy->kept; slot++) {
         tn_assert(tn__log_find_accepted(group->log, slot, &entry));
-        const void *payload = entry.value.handle != 0 ? tn__payload_bytes(entry.value.handle) : NULL;
+        const void *payload =
+            entry.value.handle != 0 ? tn__payload_bytes(entry.value.handle) : NULL;
         if (!tn__first_state_keep(&executor->first.state, &executor->options.memory, &entry,
                                   payload)) {
             tn__executor_free_prefix(executor);
@@ -237,6 +238,7 @@ static int give_first_state(struct tn__replica_group *group, const struct tn__gr
     }
     atomic_store(&executor->first.job, TN_TRANSFER_GIVEN);
     tn__replica_wake_executor(group, true);
+    tn__replica_follow(group->replica, group);
     return TN_ERROR_BUSY;
 }
 

@@ -219,7 +219,7 @@ void tn__node_group_refusal(const struct tn_node *node, const struct tn__members
         (error == TN_ERROR_CONFLICT || error == TN_ERROR_TIMEOUT)) {
         tn__node_add_hindrance(node, order, why);
     } else if (error != TN_ERROR_NOT_FOUND || (!add_unknown(roster, order->added, false, why) &&
-                                        !add_unknown(roster, order->removed, true, why))) {
+                                               !add_unknown(roster, order->removed, true, why))) {
         tn__text_add(why, "%s", group_refusal(order->kind, error));
     }
 }
@@ -311,11 +311,12 @@ static void log_own_part(const struct tn_group *group, const struct tn__placemen
         return;
     }
     if (placement->awaits_refounding != 0 || tn__replica_is_ended(node->replica, group->key)) {
-        tn__node_log_event(node, TN_NODE_EVENT_MEMBER, TN_LEVEL_INFO, "group %u: %s", group->id,
-                           (now & HAS_LEFT) != 0
-                               ? "it begins anew from one state. The program must close it, discard "
-                                 "its state, and open it again"
-                               : "it has ended, for a recovery or a restore");
+        tn__node_log_event(
+            node, TN_NODE_EVENT_MEMBER, TN_LEVEL_INFO, "group %u: %s", group->id,
+            (now & HAS_LEFT) != 0
+                ? "it begins anew from one state. The program must close it, discard "
+                  "its state, and open it again"
+                : "it has ended, for a recovery or a restore");
     } else if ((changed & now & IS_DELETED) != 0) {
         tn__node_log(node, TN_LEVEL_WARNING,
                      "group %u was deleted at this member, and others still have it. This member "

@@ -39,8 +39,9 @@ void tn__node_add_hindrance(const struct tn_node *node, const struct tn__members
             "it has a quorum, so nothing was changed. To go back to a backup, use tenure groups "
             "restore",
         [TN_HINDRANCE_COPY] = "this member ",
-        [TN_HINDRANCE_CANNOT_VOTE] = "this member has a damaged log or has deleted the group, so it "
-                                     "can't be its first voter. Choose another one with --from",
+        [TN_HINDRANCE_CANNOT_VOTE] =
+            "this member has a damaged log or has deleted the group, so it "
+            "can't be its first voter. Choose another one with --from",
         [TN_HINDRANCE_NOT_STORED] = "this member has not stored the backup: repeat the command",
         [TN_HINDRANCE_NOT_GONE] =
             "it may be in the mode FREE, where nothing stops a member that is only cut off. Switch "
@@ -64,6 +65,16 @@ void tn__node_add_hindrance(const struct tn_node *node, const struct tn__members
 }
 
 /* ---- Leaving a former key -------------------------------------------------------------------- */
+
+struct tn__first_state tn__node_first_state(struct tn_node *node, uint32_t key, uint32_t state_id)
+{
+    return tn__replica_first_state(node->replica, key, state_id);
+}
+
+void tn__node_first_state_stored(struct tn_node *node, const struct tn__first_state *state)
+{
+    tn__replica_first_state_stored(node->replica, state);
+}
 
 struct tn__checkpoint_place tn__node_place(const struct tn_node *node)
 {

@@ -6,6 +6,7 @@
 #include <tenure/group.h>
 
 #include "common/base/text.h"
+#include "node/replica/durable/first_state.h"
 #include "node/replica/members/refounding.h"
 #include "paxos/disk/checkpoint.h"
 
@@ -18,6 +19,10 @@ int tn__node_refounding_status(struct tn_node *node, uint32_t id,
 /* Append why an order with a hindrance was refused, or waits [loop]. */
 void tn__node_add_hindrance(const struct tn_node *node, const struct tn__members_order *order,
                             struct tn__text *why);
+
+/* As tn__replica_first_state() and tn__replica_first_state_stored() [loop]. */
+struct tn__first_state tn__node_first_state(struct tn_node *node, uint32_t key, uint32_t state_id);
+void tn__node_first_state_stored(struct tn_node *node, const struct tn__first_state *state);
 
 /* The data directory, for a thread that has no group. */
 struct tn__checkpoint_place tn__node_place(const struct tn_node *node);

@@ -197,17 +197,17 @@ static void change_group_by(struct tn__api_call *call, enum tn__order_kind kind,
     if (!tn__api_read_members(call)) {
         return;
     }
-    connection->change =
-        (struct tn__member_change){.order = {.kind = kind,
-                                             .group = (uint32_t)group,
-                                             .added = names->added,
-                                             .removed = names->removed,
-                                             .doubt = call->doubt,
-                                             .key = (uint32_t)(founding * TN_GROUP_KEY_STEP + group),
-                                             .state_id = (uint32_t)state_id},
-                                   .version = (uint32_t)version,
-                                   .deadline = call->now + wait_ms * TN_MILLISECOND,
-                                   .report = report_group_change};
+    connection->change = (struct tn__member_change){
+        .order = {.kind = kind,
+                  .group = (uint32_t)group,
+                  .added = names->added,
+                  .removed = names->removed,
+                  .doubt = call->doubt,
+                  .key = (uint32_t)(founding * TN_GROUP_KEY_STEP + group),
+                  .state_id = (uint32_t)state_id},
+        .version = (uint32_t)version,
+        .deadline = call->now + wait_ms * TN_MILLISECOND,
+        .report = report_group_change};
     tn__node_begin_change(call->api->node, &connection->change);
     log_group_order(connection);
     if (is_ended(&connection->change)) {

@@ -23,9 +23,10 @@ static bool find_status(struct tn__api_call *call, struct tn__refounding_status 
                     : tn__node_refounding_status(call->api->node, (uint32_t)id, status);
     if (error == TN_ERROR_INVALID) {
         tn__api_fail(call->connection, TN_API_ERROR_BAD_REQUEST, NULL,
-                     id == UINT64_MAX ? "\"group\" is missing"
-                                      : "this group belongs to tenure. For the key-value store, see "
-                                        "tenure recover and tenure restore");
+                     id == UINT64_MAX
+                         ? "\"group\" is missing"
+                         : "this group belongs to tenure. For the key-value store, see "
+                           "tenure recover and tenure restore");
     } else if (error == TN_ERROR_BUSY) {
         tn__api_fail(call->connection, TN_API_ERROR_BUSY, NULL,
                      "this member still reads who has which group: try again");
@@ -42,10 +43,10 @@ static json_t *list_former_members(const struct tn__roster *roster,
     json_t *list = json_array();
     for (tn_member_set left = status->members; left != 0; left &= left - 1) {
         uint32_t i = (uint32_t)__builtin_ctz(left);
-        json_array_append_new(list, json_pack("{s:s, s:b, s:b, s:b}", "name", roster->names[i],
-                                              "connected", status->connected >> i & 1U, "witness",
-                                              roster->witnesses >> i & 1U, "leaving",
-                                              (roster->leaving | status->placement.leaving) >> i & 1U));
+        json_array_append_new(
+            list, json_pack("{s:s, s:b, s:b, s:b}", "name", roster->names[i], "connected",
+                            status->connected >> i & 1U, "witness", roster->witnesses >> i & 1U,
+                            "leaving", (roster->leaving | status->placement.leaving) >> i & 1U));
     }
     return list;
 }

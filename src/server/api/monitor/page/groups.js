@@ -52,7 +52,7 @@ function conditionOf(listed, here) {
     const troubles = members.filter(troubleOf).map(one => `${one.name} ${troubleOf(one)}`);
     /** @type {Json[]} */
     const differing = here?.comparison?.differing ?? [];
-    if (listed?.repairing) return ["warning", "repairing"];
+    if (listed?.repairing) return ["warn", "repairing"];
     if (listed && members.length === 0) return ["quiet", "dissolved"];
     if (obstacle?.name === "no_quorum" && (obstacle.group ?? listed?.group) === listed?.group) {
         return ["bad", "no quorum", obstacle.reason];
