@@ -2,6 +2,7 @@
  * the group without a safety check, and runs several commands at once. It names only lost machines
  * as gone. A call that times out is an interrupted command, which it repeats with other choices. */
 #include "node/replica/members/replica_refounding.h"
+#include "paxos/lease/quorum.h"
 #include "sim/faults/faults_internal.h"
 #include "sim/world/world_refounding.h"
 
@@ -63,6 +64,48 @@ bool tn__operator_refound(struct tn__faults *faults, uint32_t process, uint32_t 
                                          tn__operator_lost(faults, roster) & ~roster->leaving);
 }
 
+/* Cut off a minority of the cluster. If possible, that costs the group its quorum. */
+static bool part_group(struct tn__faults *faults, uint32_t process, tn_member_set members)
+{
+    struct tn__world *world = faults->world;
+    tn_member_set voters = tn__world_roster(world, process)->voters;
+    tn_member_set side = 0;
+    for (uint32_t i = 0; i < 16 && tn__quorum_reached(members & ~side, members); i++) {
+        tn_member_set drawn = members & (tn_member_set)tn__faults_below(faults, 1U << 16);
+        side = drawn != members && tn__quorum_reached(voters & ~drawn, voters) ? drawn : side;
+    }
+    if (side == 0) {
+        return false;
+    }
+    tn_time lasts = (2 + tn__faults_below(faults, 8)) * faults->table->proposer_ns;
+    for (uint32_t i = 0; i < faults->nodes_count; i++) {
+        faults->cut[i] = ((side >> i & 1U) != 0 ? ~side : side) & ((1U << faults->nodes_count) - 1);
+    }
+    faults->network = TN_FAULT_PARTITION;
+    faults->network_end = world->now + lasts;
+    tn__faults_watch_connections(faults);
+    tn__faults_wake(faults, lasts, tn__faults_network_end, 0);
+    return true;
+}
+
+/* A group on fewer members loses its quorum more easily. */
+static bool endanger_group(struct tn__faults *faults, uint32_t process, uint32_t group,
+                           const struct tn__refounding_status *status)
+{
+    if (faults->network != TN_FAULTS_COUNT || !tn__faults_has(faults, TN_FAULT_PARTITION) ||
+        !status->is_settled || status->copy.committed < 4) {
+        return false;
+    }
+    uint32_t voters = (uint32_t)__builtin_popcount(tn__world_roster(faults->world, process)->voters);
+    uint32_t count = (uint32_t)__builtin_popcount(status->members);
+    if (count > 2 && (count + 1) / 2 > (voters - 1) / 2 && tn__faults_below(faults, 4) != 0) {
+        tn_member_set removed = 1U << tn__operator_pick(faults, status->members);
+        return !tn__operator_is_calling(faults) &&
+               tn__operator_order_group(faults, process, TN_ORDER_CHANGE_GROUP, group, 0, removed);
+    }
+    return part_group(faults, process, status->members);
+}
+
 bool tn__operator_repair_groups(struct tn__faults *faults, uint32_t process)
 {
     struct tn__operator *op = &faults->op;
@@ -79,9 +122,13 @@ bool tn__operator_repair_groups(struct tn__faults *faults, uint32_t process)
         return false;
     }
     if (status.has_quorum && tn__faults_below(faults, 16) != 0) {
-        return false;
+        bool has_acted = endanger_group(faults, process, group, &status);
+        if (faults->network != TN_FAULT_PARTITION || !has_acted ||
+            tn__faults_below(faults, 4) != 0) {
+            return has_acted;
+        }
     }
-    op->repair_at = faults->world->now + tn__faults_below(faults, 4 * faults->table->proposer_ns);
+    op->repair_at = faults->world->now + tn__faults_below(faults, 2 * faults->table->proposer_ns);
     if (is_interrupted && tn__faults_below(faults, faults->is_calm ? 4 : 32) == 0) {
         return tn__operator_order_group(faults, process, TN_ORDER_DISSOLVE_GROUP, group, 0, 0);
     }

@@ -808,6 +808,10 @@ static void draw_with_repairs(const struct tn__swarm_request *request, struct tn
     } while (world->moves_groups == 0 || world->groups_count < 2 || !swarm->spares_lease_trials ||
              swarm->losses_count > 0 || swarm->has_calm_loss ||
              (world->nodes_count < 3 && request->nodes == 0 && request->seed % 8 != 0));
+    if (request->seed % 3 != 0) { /* a repair needs the cluster's quorum */
+        thin_out_faults(swarm);
+    }
+    swarm->faults.faults |= BIT(PARTITION) & ~request->without;
     world->refounds = 1;
     world->varies = 0;
     world->level = swarm->faults.upgrades != 0 ? world->level : TN_FEATURE_LEVEL;

@@ -4,6 +4,7 @@
  * Reads and never writes, over the same pass that a start makes (paxos/disk/wal_scan.h), so what it
  * calls damaged is what a start would. A node may be using the directory: then the end of the log
  * may look torn, which is said. Status 0: whole; 1: damaged, or it could not be read. */
+#define _GNU_SOURCE
 #include "cmd/tenure/tool.h"
 
 #include <stdio.h>
