@@ -146,6 +146,7 @@ static void print_change(const struct tn__sight *sight)
         [TN_ORDER_CHANGE_GROUP] = "change group",
         [TN_ORDER_DISSOLVE_GROUP] = "dissolve group",
         [TN_ORDER_CANCEL_GROUP] = "cancel group",
+        [TN_ORDER_REFOUND_GROUP] = "refound group",
     };
     const struct tn__members_order *order = sight->order;
     const struct tn__obstacle *obstacle = sight->obstacle;

@@ -417,8 +417,12 @@ void tn__replica_close(struct tn__replica *replica, struct tn__recovery *recover
     tn_assert(closed != NULL && closed->log != NULL);
     const struct tn_log *log = closed->log;
     uint32_t last_key = tn__foundings_last_key(replica->members.placements, group);
-    bool is_superseded = closed->part == TN_GROUP_DELETED && last_key != group &&
-                         !tn__replica_is_ended(replica, group); /* G12: see retirement.h */
+    struct tn_log_status status;
+    tn_log_status(log, now, &status);
+    bool retires = tn__replica_is_ended(replica, group) && /* G12: see retirement.h */
+                   (status.committed != 0 ||
+                    tn__refounding_after(replica->members.placements, group) != NULL);
+    bool is_superseded = closed->part == TN_GROUP_DELETED && last_key != group && !retires;
     tn__replica_enter(replica, now, random);
     if (closed->table >= 0) { /* a lease that is not released runs out by itself */
         struct tn_request request;

@@ -96,7 +96,8 @@ static bool endanger_group(struct tn__faults *faults, uint32_t process, uint32_t
         !status->is_settled || status->copy.committed < 4) {
         return false;
     }
-    uint32_t voters = (uint32_t)__builtin_popcount(tn__world_roster(faults->world, process)->voters);
+    uint32_t voters =
+        (uint32_t)__builtin_popcount(tn__world_roster(faults->world, process)->voters);
     uint32_t count = (uint32_t)__builtin_popcount(status->members);
     if (count > 2 && (count + 1) / 2 > (voters - 1) / 2 && tn__faults_below(faults, 4) != 0) {
         tn_member_set removed = 1U << tn__operator_pick(faults, status->members);

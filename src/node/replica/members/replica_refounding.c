@@ -116,8 +116,12 @@ static enum tn__copy_kind judge_copy(const struct tn__replica_group *group,
                                      const struct tn_log_status *status, uint64_t kept)
 {
     const struct tn__executor *executor = group->executor;
-    if (!tn__executor_saves_all(executor)) {
-        return TN_COPY_CANNOT_SAVE;
+    for (uint32_t i = 0; i < executor->options.machines_count; i++) {
+        const struct tn_state_machine *machine = &executor->machines[i];
+        if (!tn__machine_saves(machine) &&
+            !tn__machine_uses_files(machine, TN_FEATURE_REFOUNDING)) {
+            return TN_COPY_CANNOT_SAVE;
+        }
     }
     if (status->committed == 0 || group->part != TN_GROUP_KEPT) {
         return TN_COPY_NONE;
@@ -129,7 +133,7 @@ static enum tn__copy_kind judge_copy(const struct tn__replica_group *group,
         return TN_COPY_DAMAGED;
     }
     return tn__executor_halted(executor) != TN_HALT_NONE || tn__executor_is_stuck(executor) ||
-                   tn__executor_missing_machine(executor) != 0
+                   tn__executor_missing_machine(executor) != 0 || !tn__executor_saves_all(executor)
                ? TN_COPY_HALTED
                : TN_COPY_WHOLE;
 }

@@ -140,7 +140,8 @@ static void read_group(const char *text)
                                                   listed(text),
                                                   listed(text) & ~marked(text, "learner"),
                                                   marked(text, "leaving"),
-                                                  !has_word(text, "unfollowed")};
+                                                  !has_word(text, "unfollowed"),
+                                                  0};
         group->placement = tn__placement_resolve(&group->placement, &scene.roster);
     }
     group->soundness.damaged = marked(text, "damaged");
