@@ -411,8 +411,10 @@ static void settle_group(void *context, uint64_t whom)
     struct tn__faults *faults = context;
     if (!tn__world_settle_group(faults->world, whom % 256 / 2, (uint32_t)(whom / 256),
                                 whom % 2 != 0)) {
-        tn__faults_wake(faults, tn__faults_span(faults, faults->options.sync_ns), settle_group,
-                        whom);
+        bool awaits_space = /* G12.kept: the opening has failed, and the program pauses */
+            faults->shape->refounds != 0 && tn__faults_is_disk_full(faults, whom % 256 / 2);
+        tn_time pause = awaits_space ? faults->table->proposer_ns : faults->options.sync_ns;
+        tn__faults_wake(faults, tn__faults_span(faults, pause), settle_group, whom);
     }
 }
 

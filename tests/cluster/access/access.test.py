@@ -224,7 +224,8 @@ def each_route_is_listed():
     for prefix, method, path in re.findall(r'\((\w*) ?"([^"]*)",\s*(?:NULL|"([^"]*)")', table):
         found.add((prefixes.get(prefix, "") + method, f"/v3/{path}" if path else None))
     rows_count += len(re.findall(r"^    [A-Z{]", table, re.MULTILINE))
-    listed = {(route.method or route.verb, route.path) for route in ROUTES}
+    listed = {(route.method or route.verb, route.path and route.path.split("?")[0])
+              for route in ROUTES}
     suite.check("each_route_of_the_source_has_a_row", found == listed and len(found) == rows_count,
                 f"{found ^ listed}; {len(found)} of {rows_count} rows were understood")
 
