@@ -169,6 +169,7 @@ static void a_member_that_comes_back_without_its_directory_follows_the_level(voi
     struct tn_node_lease *lease = NULL;
     cluster_make(&cluster, 3, "127.0.0.1");
     cluster_start_all(&cluster);
+    AWAIT(level_of(0) == TN_FEATURE_LEVEL); /* the founders begin at the floor */
     cluster_stop(&cluster, 1);
     cluster_stop(&cluster, 2);
     cluster.nodes[2].options.data_dir = NULL;

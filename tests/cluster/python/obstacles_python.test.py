@@ -114,7 +114,7 @@ def a_lost_group_is_dissolved(a):
                 wait_for(lambda: (a.group_obstacle(7) or ())[:3] == ("no_quorum", 7, "b")) and
                 not a.group_members(7).is_settled, a.group_obstacle(7))
     suite.check("the_tool_shows_the_way_out",
-                all(text in tool("groups", "7") for text in (" no quorum ", "groups dissolve 7"))
+                all(text in tool("groups", "7") for text in (" no quorum ", "groups recover 7"))
                 and "warning: group 7 has no quorum without b" in tool("status"), tool("status"))
     suite.check("the_survivor_owns_its_lease", wait_for(lambda: a.group_members(7).leader == "a"))
     said = tool("groups", "dissolve", "7", "--yes")

@@ -16,6 +16,7 @@ struct wording {
 #define IS_SLOW "@ has lately been slow (disk, network or pause)"
 #define FREE_SPACE "Free space on that disk, or repair it"
 #define IF_LOST "see tenure status. If a majority is lost for good, see tenure recover"
+#define RECOVER_OR_DISSOLVE "tenure groups recover #, or dissolve #"
 #define NEEDS_LINK "& needs the link between @ and %, which is down, slow or loses long packets"
 
 static struct wording of_delay(enum tn__obstacle_kind kind)
@@ -104,9 +105,8 @@ static struct wording in_group(enum tn__obstacle_kind kind)
     case TN_OBSTACLE_NO_QUORUM:
         return (struct wording){
             "& has no quorum without @",
-            "Bring that member back with its data, or try another missing voter: "
-            "see tenure status. If they are lost for good, not only cut off: "
-            "tenure groups recover #, or tenure groups dissolve #"};
+            "Bring that member back with its data, or another missing voter: see tenure status. "
+            "If they are lost, not only cut off: " RECOVER_OR_DISSOLVE};
     case TN_OBSTACLE_CLOSED:
         return (struct wording){
             "& is not open at @",
@@ -213,12 +213,11 @@ static struct wording of_cause(struct tn__obstacle obstacle)
 {
     if (obstacle.cause == TN_OBSTACLE_DELETED) {
         return (struct wording){"& has no quorum without @, which has deleted it",
-                                "That can't be undone. Give the group up: tenure groups "
-                                "dissolve #"};
+                                "That can't be undone: " RECOVER_OR_DISSOLVE};
     }
     return (struct wording){"& has no quorum to rely on, as the disk of @ is full, hangs or fails",
                             is_of_program(obstacle.group) ? FREE_SPACE
-                                ". If its data is lost for good: tenure groups dissolve #"
+                                ". If its data is lost: " RECOVER_OR_DISSOLVE
                                                           : FREE_SPACE
                                 ". If its data is lost for good, see recovery.md"};
 }

@@ -1219,8 +1219,8 @@ static void each_obstacle_has_a_reason_and_a_remedy_that_fit_a_message(void **st
                      &scene.roster);
     assert_string_equal(bytes,
                         "group 65533 has no quorum without db-eu-1. Bring that member back "
-                        "with its data, or try another missing voter: see tenure status. If "
-                        "they are lost for good, not only cut off: tenure groups dissolve 65533");
+                        "with its data, or another missing voter: see tenure status. If they are "
+                        "lost, not only cut off: tenure groups recover 65533, or dissolve 65533");
 }
 
 static void Z6_a_lost_quorum_names_the_member_and_the_remedy_that_help(void **state)
