@@ -231,8 +231,8 @@ TN_EXPORT int tn_group_close(struct tn_group *group);
  * open, or the disk takes long), TN_ERROR_NOT_FOUND (the log has no such group), TN_ERROR_DISK_FULL
  * (the node deletes it when there is space), TN_ERROR_IO, TN_ERROR_INVALID (`id` is too high, or
  * the node has no data directory), TN_ERROR_FULL (deleted 65,534 times: take another id),
- * TN_ERROR_NOT_IN_GROUP (the group goes on at other members), TN_ERROR_NO_MEMORY, TN_ERROR_CLOSED,
- * TN_ERROR_WRONG_THREAD; and those of tn_group_open(). */
+ * TN_ERROR_NOT_IN_GROUP (the group goes on at other members, or is being recovered or restored),
+ * TN_ERROR_NO_MEMORY, TN_ERROR_CLOSED, TN_ERROR_WRONG_THREAD; and those of tn_group_open(). */
 TN_EXPORT int tn_group_delete(struct tn_node *node, uint32_t id, char *why, size_t why_size);
 
 /* ---- Proposing ------------------------------------------------------------------------------- */

@@ -181,9 +181,9 @@ static void print_roster(const struct tn__roster *roster)
     }
 }
 
-static void print_origins(const struct tn__world_origin *origins)
+static void print_origins(const struct tn__world_origin *origins, uint32_t count)
 {
-    for (uint32_t g = 0; origins != NULL && g < TN_WORLD_GROUPS_MAX; g++) {
+    for (uint32_t g = 0; origins != NULL && g < count; g++) {
         printf("; key %u checkpoint %" PRIu64 " committed %" PRIu64 " covered %" PRIu64
                " index %" PRIu64,
                origins[g].key, origins[g].checkpoint, origins[g].committed, origins[g].covered,
@@ -238,7 +238,7 @@ void tn__run_trace(void *context, const struct tn__sight *sight)
                placement->members, placement->voters, placement->leaving, placement->is_followed);
     }
     print_change(sight);
-    print_origins(sight->origins);
+    print_origins(sight->origins, sight->kind == TN_SIGHT_FIRST_STATE ? 1 : TN_WORLD_GROUPS_MAX);
     if (sight->outcome != NULL) {
         printf(" command %" PRIu64 " slot %" PRIu64 " error %d repeated %u", sight->word,
                sight->outcome->slot, sight->outcome->error, sight->outcome->repeated);

@@ -348,6 +348,9 @@ void tn__judge_refounding(struct tn__log_judge *judge, const struct tn__sight *s
 /* The cluster log has founded this key just now, with the first state of this id. 0: with none. */
 void tn__judge_founding(struct tn__log_judge *judge, uint32_t key, uint32_t state_id);
 
+/* The key whose log has this slot: a former one, until the new group has committed it again. */
+uint32_t tn__judged_key_of_slot(struct tn__log_judge *judge, uint32_t key, uint64_t slot);
+
 /* May the command in this slot of the prefix have been called not chosen? */
 bool tn__judged_may_be_revived(struct tn__log_judge *judge, const struct tn__judged_group *group,
                                uint64_t slot);

@@ -136,6 +136,15 @@ void tn__judge_founding(struct tn__log_judge *judge, uint32_t key, uint32_t stat
     }
 }
 
+uint32_t tn__judged_key_of_slot(struct tn__log_judge *judge, uint32_t key, uint64_t slot)
+{
+    const struct tn__judged_group *group = tn__judged_group_of(judge, key);
+    while (group->has_first_state && group->replayed < slot && slot <= group->origin.kept_min) {
+        group = tn__judged_group_of(judge, group->former_key);
+    }
+    return group->key;
+}
+
 /* The former group may have chosen another value there, which the survivor has not learned. */
 bool tn__judged_may_be_revived(struct tn__log_judge *judge, const struct tn__judged_group *group,
                                uint64_t slot)

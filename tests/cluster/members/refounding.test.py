@@ -121,6 +121,8 @@ def state_in_files(a, b, once_id):
                 wait_for(lambda: has_left(b, 0)))
     b.do("close", 0)
     b.do("discard", 0)
+    said = b.ask("delete", 0)
+    suite.check("a deletion does not take the first state away", "being repaired" in said, said)
     suite.check("the source opens the new group through kills", open_through_kills(b) > 3)
     b.do("open", 1)
     ends("a repetition finishes the command", groups([a, b], *words), 0, "already", "settled")

@@ -242,6 +242,11 @@ static int close_group(void)
     return tn_group_close(groups[number(1)]);
 }
 
+static int delete_group(void)
+{
+    return tn_group_delete(node, (uint32_t)number(1), text, sizeof(text));
+}
+
 /* left GROUP */
 static int show_left(void)
 {
@@ -334,12 +339,12 @@ static int run_command(char *line)
         const char *name;
         int (*run)(void);
     } commands[] = {
-        {"load", switch_load},   {"fault", set_fault},      {"start", start},
-        {"open", open_group},    {"close", close_group},    {"add", add},
-        {"trap", set_trap},      {"bad", add_bad_value},    {"read", read_counts},
-        {"pinned", show_pinned}, {"backup", backup},        {"pack", pack},
-        {"restore", restore},    {"pin", set_names_files},  {"first", set_first_machine},
-        {"left", show_left},     {"discard", discard_state}};
+        {"load", switch_load},   {"fault", set_fault},       {"start", start},
+        {"open", open_group},    {"close", close_group},     {"add", add},
+        {"trap", set_trap},      {"bad", add_bad_value},     {"read", read_counts},
+        {"pinned", show_pinned}, {"backup", backup},         {"pack", pack},
+        {"restore", restore},    {"pin", set_names_files},   {"first", set_first_machine},
+        {"left", show_left},     {"discard", discard_state}, {"delete", delete_group}};
     line[strcspn(line, "\n")] = text[0] = '\0';
     for (words_count = 0; line != NULL && words_count < 8; words_count++) {
         words[words_count] = strsep(&line, " ");

@@ -15,7 +15,10 @@ int tn__replica_check_deletion(const struct tn__replica *replica, uint32_t key)
     if (tn__replica_placement(replica, key & TN_GROUP_ID_MAX, &placement) == TN_ERROR_BUSY) {
         return TN_ERROR_BUSY;
     }
-    return tn__deletion_is_allowed(&placement, key, tn__replica_self(replica))
+    bool is_refounded = /* G12.kept */
+        (placement.awaits_refounding != 0 && placement.key == key) ||
+        tn__refounding_after(replica->members.placements, key) != NULL;
+    return !is_refounded && tn__deletion_is_allowed(&placement, key, tn__replica_self(replica))
                ? TN_OK
                : TN_ERROR_NOT_IN_GROUP;
 }

@@ -146,9 +146,10 @@ static void describe_own_part(const struct tn__replica *replica,
     const struct tn__replica_group *group = tn__replica_here(replica, key);
     struct tn__group_copy *copy = &described->copy;
     struct tn_log_status status;
-    described->can_vote = /* V4 */
-        !tn__replica_is_fragile(replica) && !tn__replica_is_witness(replica) &&
-        (found == NULL || (found->key <= key && found->recovered.damaged != 2));
+    /* A deletion, also one that is not durable yet, takes the next key without a first state. */
+    bool deletes = found != NULL && tn__larger(found->key, found->next_key) > key;
+    described->can_vote = !tn__replica_is_fragile(replica) && !tn__replica_is_witness(replica) &&
+                          !deletes && (found == NULL || found->recovered.damaged != 2); /* V4 */
     if (tn__replica_is_witness(replica)) {
         copy->kind = TN_COPY_WITNESS;
     } else if (group == NULL) {

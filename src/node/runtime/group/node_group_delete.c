@@ -143,8 +143,8 @@ static int delete_group(struct tn_node *node, uint32_t id, char *why, size_t why
     error = call_while_busy(node, delete_on_loop, &closed);
     if (error == TN_ERROR_NOT_IN_GROUP) {
         tn__node_why(why, why_size,
-                     "the group goes on at other members. To delete what is left of it here, open "
-                     "it, and wait until its members show has_left");
+                     "the group goes on at other members, or is being repaired. To delete what is "
+                     "left of it here, open it, and wait until its members show has_left");
     } else if (error == TN_ERROR_NOT_FOUND) {
         tn__node_why(why, why_size,
                      closed.goes_on ? "this node has deleted the group already, and other members "
