@@ -169,7 +169,9 @@ static void a_member_that_comes_back_without_its_directory_follows_the_level(voi
     struct tn_node_lease *lease = NULL;
     cluster_make(&cluster, 3, "127.0.0.1");
     cluster_start_all(&cluster);
-    AWAIT(level_of(0) == TN_FEATURE_LEVEL); /* the founders begin at the floor */
+    for (tn_time since = 0; level_of(0) < TN_FEATURE_LEVEL;) { /* they begin at the floor */
+        assert_true(cluster_patience(&since));
+    }
     cluster_stop(&cluster, 1);
     cluster_stop(&cluster, 2);
     cluster.nodes[2].options.data_dir = NULL;

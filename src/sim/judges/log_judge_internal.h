@@ -231,6 +231,7 @@ struct tn__log_judge {
     uint32_t formers_count;
     struct tn__judged_first_state *first_states;
     uint32_t first_states_count;
+    tn_member_set ever_harmed; /* disks that have lied since their member was admitted */
     struct tn__log_operation *operations; /* by name - 1 */
     uint64_t operations_count;
     tn_member_set harmed; /* disks that have lied, until a start finds all their groups whole */

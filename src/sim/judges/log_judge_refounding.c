@@ -8,7 +8,7 @@
  *   G12.over     once the new key is founded, no process has the lease of the former one
  *   G12.free     nor does one propose a value there
  *   G12.held     a key that has ended for a refounding is followed by one with a first state
- *   G12.stored   which a member has stored
+ *   G12.stored   which a member has stored. While it is the only voter, only its disk loses that
  *   G12.left     no member shows has_left before the founding */
 #include <stdlib.h>
 #include <string.h>
@@ -208,6 +208,12 @@ static void see_former_groups(struct tn__log_judge *judge, const struct tn__sigh
             judge_former_lease(judge, sight->process, group->key);
             judge->world->counts.changes[TN_CHANGE_FORMER_RETURNS] += here->peers != 0;
         }
+        if (group->has_first_state && here != NULL && group->placement.voters == own &&
+            (judge->ever_harmed & own) == 0 &&
+            tn__world_log_status(judge->world, sight->process, tn__world_index_of(group->key))
+                    .committed == 0) {
+            BROKEN("G12.stored", "it has key %u without its first state", group->key);
+        }
         if (!group->is_refounded && here != NULL && here->part == TN_GROUP_DELETED &&
             group->awaits_refounding && !group->nodes[sight->process].has_left) {
             BROKEN("G12.left", "it has left key %u before the new group is founded", group->key);
@@ -226,8 +232,11 @@ void tn__judge_refounding(struct tn__log_judge *judge, const struct tn__sight *s
         see_former_message(judge, sight);
     } else if (sight->kind == TN_SIGHT_TURN_ENDED) {
         see_former_groups(judge, sight);
+    } else if (sight->kind == TN_SIGHT_HARMED) {
+        judge->ever_harmed |= 1U << sight->process;
     } else if (sight->kind == TN_SIGHT_ADMITTED || sight->kind == TN_SIGHT_CRASHED) {
         tn_member_set own = 1U << sight->process;
+        judge->ever_harmed &= sight->kind == TN_SIGHT_ADMITTED ? ~own : UINT32_MAX;
         for (uint32_t i = 0; (group = tn__judged_group_at(judge, i)) != NULL; i++) {
             group->know_end &= sight->kind == TN_SIGHT_ADMITTED ? ~own : UINT32_MAX;
             group->knew_end = (group->knew_end & ~own) | (group->know_end & own);

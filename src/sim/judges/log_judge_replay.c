@@ -208,7 +208,8 @@ static void note_placement(struct tn__log_judge *judge, const uint8_t *bytes, ui
     if (!founds && group->placed_in == 0) { /* also those that have left the cluster just now */
         for (uint32_t i = 0; i < judge->world->nodes_count; i++) {
             const struct tn__world_process *process = &judge->world->processes[i];
-            group->names |= tn__judged_name_bit(process->roster.names[i]);
+            group->names |= tn__judged_name_bit(process->roster.names[i]) |
+                            tn__judged_name_bit(roster->names[i]);
         }
     }
     group->placement = (struct tn__placement){.version = roster->version,
@@ -537,7 +538,8 @@ void tn__log_judge_read(struct tn__log_judge *judge, uint32_t process, uint64_t 
 {
     struct tn__log_operation *operation = tn__log_judge_operation(judge, name);
     operation->key = judge->world->processes[process].groups[operation->group].key;
-    const struct tn__judged_group *group = tn__judged_group_of(judge, operation->key);
+    const struct tn__judged_group *group =
+        tn__judged_group_of(judge, tn__judged_key_of_slot(judge, operation->key, number));
     operation->result = value;
     operation->slot = number;
     const struct tn__registers nothing = {0};

@@ -1,4 +1,5 @@
 /* See members_truth.h. */
+#include "node/replica/members/replica_refounding.h"
 #include "sim/judges/members_truth.h"
 
 #include <stdlib.h>
@@ -152,8 +153,12 @@ static uint32_t find_problems_of_log(const struct tn__world *world, uint32_t ind
     if (world->processes[index].groups[group].key != world->keys[group]) {
         return TN_TRUTH_CLOSED;
     }
-    uint32_t state = tn__world_log_status(world, index, group).state;
-    bool is_damaged = state == TN_LOG_STATE_DAMAGED || state == TN_LOG_STATE_STOPPED;
+    const struct tn_log_status status = tn__world_log_status(world, index, group);
+    const struct tn__replica_group *here = tn__world_here(world, index, group);
+    uint32_t state = status.state;
+    bool is_damaged = /* G12.stored judges the loss of a first state */
+        state == TN_LOG_STATE_DAMAGED || state == TN_LOG_STATE_STOPPED ||
+        (here != NULL && tn__replica_lacks_first_state(here, status.committed));
     return (state == 0 || tn__world_is_outside(world, index, group) ? TN_TRUTH_CLOSED : 0) |
            (is_damaged ? TN_TRUTH_DAMAGED : 0) |
            (state == TN_LOG_STATE_BEHIND ? TN_TRUTH_BEHIND : 0);

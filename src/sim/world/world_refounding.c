@@ -105,8 +105,10 @@ int tn__sim_read_prefix(struct tn__world_group *group, uint64_t after,
 void tn__world_discard_state(struct tn__world *world, uint32_t process, uint32_t group)
 {
     struct tn__world_directory *data = &world->processes[process].data;
-    data->databases[group] = data->kept_databases[group] = (struct tn__world_database){0};
-    data->loaded_slots[group] = 0;
+    if (data->databases[group].slot != 0) { /* else `loaded_slots` may be of a later key */
+        data->loaded_slots[group] = 0;
+    }
+    data->databases[group] = (struct tn__world_database){0};
 }
 
 static uint64_t ask_database(void *data, uint32_t group)

@@ -171,17 +171,22 @@ static int copy_former_log(const struct tn__recovery_group *group,
 
 /* ---- Leaving the key ------------------------------------------------------------------------- */
 
-/* A member without a record may have copied a checkpoint of the new group before a crash. Its
- * program has discarded the files of that checkpoint since, so the member copies it again. */
-static int drop_copied_checkpoint(const struct tn__checkpoint_place *place, uint32_t key)
+/* G12.left. A member with a checkpoint of the new key has emptied its machines before. It only
+ * lacks the record, after a crash or a damage of its log, and their state is the new group's. */
+static int check_former_state(const struct tn__checkpoint_place *place, uint32_t next_key,
+                              const struct tn_state_machine *machines, uint32_t machines_count,
+                              bool *has_state)
 {
-    const struct tn__files *disk = &place->files;
     char name[TN_CHECKPOINT_NAME_BYTES];
-    tn__checkpoint_name(name, key, "");
-    int error = disk->operations->unlink(disk->context, place->directory, name);
-    return error == TN_OK || error == TN_ERROR_NOT_FOUND
-               ? disk->operations->sync_directory(disk->context, place->directory)
-               : error;
+    tn__checkpoint_name(name, next_key, "");
+    int error = probe_file(place->files, place->directory, name);
+    *has_state = false;
+    for (uint32_t i = 0; i < machines_count && error == TN_ERROR_NOT_FOUND; i++) {
+        const struct tn_state_machine *machine = &machines[i];
+        *has_state |= machine->covered != NULL &&
+                      machine->covered(machine->data, next_key & TN_GROUP_ID_MAX) != 0;
+    }
+    return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
 }
 
 int tn__retirement_prepare(const struct tn__recovery_group *group,
@@ -189,23 +194,24 @@ int tn__retirement_prepare(const struct tn__recovery_group *group,
                            const struct tn_state_machine *machines, uint32_t machines_count,
                            uint32_t *next_key)
 {
-    uint32_t id = group->key & TN_GROUP_ID_MAX;
+    const struct tn__checkpoint_place *place = source->place;
     struct tn__refounded next;
+    bool has_state;
     *next_key = 0;
-    int error = tn__retirement_find_refounding(source->place, id, &next);
+    int error = tn__retirement_find_refounding(place, group->key & TN_GROUP_ID_MAX, &next);
     if (error != TN_OK || next.key <= group->key) {
         return error;
     }
-    for (uint32_t i = 0; i < machines_count; i++) {
-        if (machines[i].covered != NULL && machines[i].covered(machines[i].data, id) != 0) {
-            return TN_OK; /* G12.left */
-        }
+    error = check_former_state(place, next.key, machines, machines_count, &has_state);
+    if (error != TN_OK || has_state) {
+        return error;
     }
     error = copy_former_log(group, source); /* G12.kept. Both calls below sync its name */
     if (error == TN_OK) {
-        error = next.source == source->self
-                    ? tn__first_state_adopt(source->place, next.key, next.state_id)
-                    : drop_copied_checkpoint(source->place, next.key);
+        error =
+            next.source == source->self
+                ? tn__first_state_adopt(place, next.key, next.state_id)
+                : place->files.operations->sync_directory(place->files.context, place->directory);
     }
     *next_key = error == TN_OK ? next.key : 0;
     return error;

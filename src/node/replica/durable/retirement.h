@@ -2,7 +2,7 @@
  *
  *   the cluster log ends the key  --> mark ENDED      each start refuses the key's lease
  *   it founds the next one        --> mark REFOUNDED  an opening of the former key shows has_left
- *   the group is closed, and no machine has a state of its own:
+ *   the group is closed, and no machine has a state of the former key:
  *       copy the former log --> the source adopts the first state --> a record of the new key
  *       --> the former checkpoint gets another name (leftovers.h)
  *

@@ -223,6 +223,16 @@ void tn__replica_first_state_stored(struct tn__replica *replica,
         state->id;
 }
 
+bool tn__replica_lacks_first_state(const struct tn__replica_group *group, uint64_t committed)
+{
+    const struct tn__replica *replica = group->replica;
+    if (committed != 0 || group->placement.voters != tn__member_bit(tn__replica_self(replica))) {
+        return false;
+    }
+    const struct tn__founding *founding = tn__founding_of(replica->members.placements, group->id);
+    return founding != NULL && founding->state_id != 0;
+}
+
 /* G12.prefix */
 static int give_first_state(struct tn__replica_group *group, const struct tn__group_copy *copy)
 {

@@ -26,6 +26,9 @@ void tn__replica_first_state_stored(struct tn__replica *replica,
 /* Has this member the mark that the key has ended? */
 bool tn__replica_is_ended(const struct tn__replica *replica, uint32_t key);
 
+/* Is this member the only voter of a refounded group, and has its disk lost the first state? */
+bool tn__replica_lacks_first_state(const struct tn__replica_group *group, uint64_t committed);
+
 /* G12.refused: must this message be dropped? That may have the world open the cluster log. */
 bool tn__replica_refuses_lease(struct tn__replica *replica, const struct tn_message *item);
 

@@ -36,7 +36,7 @@ enum tn__group_state {
     TN_GROUP_SOUND,
     TN_GROUP_BEHIND,   /* it waits for a checkpoint */
     TN_GROUP_DAMAGED,  /* the other voters repair its log (W3) */
-    TN_GROUP_FAULTY,   /* its log has stopped, or has lost a promise (V4) */
+    TN_GROUP_FAULTY,   /* its log has stopped, or has lost a promise (V4) or a first state */
     TN_GROUP_ERASED,   /* it has deleted the group, which is not dissolved (deletion.h) */
     TN_GROUP_ISOLATED, /* its long frames reach no majority of the group (give_way.h) */
 };

@@ -13,6 +13,7 @@
 #include "node/replica/durable/replica_witness.h"
 #include "node/replica/members/replica_deletions.h"
 #include "node/replica/members/replica_placements.h"
+#include "node/replica/members/replica_refounding.h"
 #include "node/replica/members/replica_seen.h"
 #include "node/replica/peers/replica_delays.h"
 #include "node/replica/peers/replica_links.h"
@@ -109,7 +110,8 @@ struct tn__reported_group tn__replica_own_state(const struct tn__replica_group *
     struct tn_log_status status;
     tn_member_set unheard;
     tn_log_status(group->log, group->replica->now, &status);
-    if (status.state == TN_LOG_STATE_STOPPED || tn__log_has_lost_promise(group->log)) {
+    if (status.state == TN_LOG_STATE_STOPPED || tn__log_has_lost_promise(group->log) ||
+        tn__replica_lacks_first_state(group, status.committed)) {
         own.state = TN_GROUP_FAULTY;
     } else if (group->way.is_isolated) { /* it also holds up a repair */
         own.state = TN_GROUP_ISOLATED;

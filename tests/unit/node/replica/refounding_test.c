@@ -10,7 +10,10 @@
 
 #include "common/node_base/feature_level.h"
 #include "common/node_base/group_keys.h"
+#include "common/node_os/memory.h"
+#include "node/replica/durable/retirement.h"
 #include "node/replica/members/refounding.h"
+#include "sim/world/sim_disk.h"
 
 enum { A = 1, B = 2, C = 4, D = 8, E = 16, OWN_ID = 6, BACKUP_ID = 9 };
 
@@ -165,6 +168,41 @@ static void The_default_source_has_the_highest_commit_index_and_then_prefix(void
     assert_int_equal(tn__refounding_pick_source(copies, 6), 4);
 }
 
+static uint64_t covers_five_slots(void *, uint32_t)
+{
+    return 5;
+}
+
+/* The member's log has lost all records, and so the new key. */
+static void G12_a_member_with_a_checkpoint_of_the_new_key_keeps_its_state(void **state)
+{
+    (void)state;
+    struct tn__sim_disk *disk = tn__sim_disk_new(1);
+    struct tn__checkpoint_place place = {.files = tn__sim_disk_files(disk),
+                                         .memory = tn__memory_heap};
+    const struct tn__refounded refounded = {
+        .key = 7 + TN_GROUP_KEY_STEP, .source = 2, .state_id = OWN_ID};
+    const struct tn__recovery_group former = {.key = 7};
+    const struct tn__recovery_source source = {.place = &place};
+    const struct tn_state_machine machine = {.covered = covers_five_slots};
+    char name[TN_CHECKPOINT_NAME_BYTES];
+    uint32_t key;
+    uint64_t bytes;
+    assert_int_equal(
+        place.files.operations->open_directory(place.files.context, "d", true, &place.directory),
+        TN_OK);
+    assert_int_equal(tn__retirement_mark_refounding(&place, refounded), TN_OK);
+    assert_int_equal(tn__retirement_prepare(&former, &source, &machine, 1, &key), TN_OK);
+    assert_int_equal(key, 0);
+    tn__checkpoint_name(name, refounded.key, "");
+    tn__sim_disk_put(disk, name, "state", 5);
+    assert_int_equal(tn__retirement_prepare(&former, &source, &machine, 1, &key), TN_OK);
+    assert_int_equal(key, refounded.key);
+    assert_non_null(tn__sim_disk_peek(disk, name, &bytes));
+    place.files.operations->close(place.files.context, place.directory);
+    tn__sim_disk_free(disk);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -172,6 +210,7 @@ int main(void)
         cmocka_unit_test(G12_a_request_is_refused_before_the_key_ends),
         cmocka_unit_test(G12_each_member_of_a_free_group_confirms_or_is_gone),
         cmocka_unit_test(G12_a_request_refounds_at_most_once),
+        cmocka_unit_test(G12_a_member_with_a_checkpoint_of_the_new_key_keeps_its_state),
         cmocka_unit_test(A_repeated_command_only_waits),
         cmocka_unit_test(The_default_source_has_the_highest_commit_index_and_then_prefix)};
     return cmocka_run_group_tests(tests, NULL, NULL);
