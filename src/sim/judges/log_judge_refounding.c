@@ -6,7 +6,7 @@
  *   G12.refused  a member that has executed the end takes no Prepare or Accept for the lease, and
  *                sends no message of the group after a restart
  *   G12.over     once the new key is founded, no process has the lease of the former one
- *   G12.free     nor does one propose a value there
+ *   G12.free     nor does one propose a value there, if it was in the cluster when the key ended
  *   G12.held     a key that has ended for a refounding is followed by one with a first state
  *   G12.stored   which a member has stored. While it is the only voter, only its disk loses that
  *   G12.left     no member shows has_left before the founding */
@@ -190,6 +190,7 @@ static void see_former_message(struct tn__log_judge *judge, const struct tn__sig
         BROKEN("G12.refused", "it sends a message of key %u, which has ended", sight->key);
     }
     if (is_free && group->awaits_refounding && group->is_refounded &&
+        (group->ids_at_end & tn__judged_id_bit(judge, sight->process)) != 0 &&
         sight->message->kind == TN_LOG_ACCEPT) {
         BROKEN("G12.free", "it proposes under key %u, which is refounded", sight->key);
     }

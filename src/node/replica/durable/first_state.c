@@ -159,6 +159,26 @@ static int fill_prefix_entry(void *context, const struct tn_log_entry *entry, co
     return tn__recovery_restore_entry(source, filling->log, &accepted, payload);
 }
 
+int tn__first_state_check(const struct tn__recovery_group *group,
+                          const struct tn__recovery_source *source,
+                          struct tn_log_recovered *recovered)
+{
+    const struct tn__files *disk = &source->place->files;
+    char name[TN_CHECKPOINT_NAME_BYTES];
+    tn__file file;
+    if (group->key < TN_GROUP_KEY_STEP || source->state->slot != 0 || recovered->damaged != 0) {
+        return TN_OK;
+    }
+    tn__checkpoint_name(name, group->key, TN_FIRST_STATE_PREFIX);
+    int error =
+        disk->operations->open(disk->context, source->place->directory, name, TN_FILE_READ, &file);
+    if (error == TN_OK) {
+        disk->operations->close(disk->context, file);
+        recovered->damaged = 1;
+    }
+    return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
+}
+
 int tn__first_state_fill(const struct tn__recovery_group *group,
                          const struct tn__recovery_source *source, uint64_t committed,
                          struct tn_log *log)

@@ -47,6 +47,12 @@ int tn__first_state_adopt(const struct tn__checkpoint_place *place, uint32_t key
 /* Is this the suffix of a file that belongs to a state which was not adopted? */
 bool tn__first_state_is_waiting(const char *suffix);
 
+/* W3: a prefix whose checkpoint is lost makes the log damaged. Otherwise the source could copy that
+ * checkpoint back from a learner, and commit other values in the slots of the prefix. */
+int tn__first_state_check(const struct tn__recovery_group *group,
+                          const struct tn__recovery_source *source,
+                          struct tn_log_recovered *recovered);
+
 /* Call this after tn__recovery_fill(). Further errors: those of source->read; TN_ERROR_DAMAGED. */
 int tn__first_state_fill(const struct tn__recovery_group *group,
                          const struct tn__recovery_source *source, uint64_t committed,

@@ -229,6 +229,8 @@ int tn__opening_recover(struct tn__opening *opening, void *memory, tn_time now)
 {
     const struct tn__recovery_source *source = &opening->source;
     int error = find_log_start(opening);
+    error =
+        error == TN_OK ? tn__first_state_check(opening->found, source, &opening->recovered) : error;
     error = error == TN_OK && has_accepted_gap(opening) ? check_values_after_gap(opening) : error;
     if (error != TN_OK) {
         return error;

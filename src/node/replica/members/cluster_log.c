@@ -184,7 +184,8 @@ static void publish_roster(struct tn__cluster_log *cluster_log, struct tn__roste
 
 /* NULL: there is no memory. */
 static struct tn__group_decision *new_placement(const struct tn__memory *memory,
-                                                const struct tn__placement_value *value)
+                                                const struct tn__placement_value *value,
+                                                const struct tn__roster *roster)
 {
     const struct tn__placement *placement = &value->placement;
     struct tn__group_decision *decision = new_decision(memory, 1);
@@ -193,6 +194,7 @@ static struct tn__group_decision *new_placement(const struct tn__memory *memory,
     }
     decision->keys[0] = placement->key;
     decision->placement = *placement;
+    decision->cluster = tn__roster_members(roster);
     decision->founds = value->founds;
     decision->founding = (struct tn__founding){.version = placement->version,
                                                .voters = placement->voters,
@@ -239,7 +241,7 @@ static int execute_roster(struct tn__cluster_log *cluster_log, const uint8_t *by
     bool is_void = version <= cluster_log->decided;
     struct tn__group_decision *decision =
         head != 0 && !is_void && mark_placement(cluster_log, &value) == TN_OK
-            ? new_placement(memory, &value)
+            ? new_placement(memory, &value, roster)
             : NULL;
     if (is_void || (head != 0 && decision == NULL)) {
         (void)memory->allocate(memory->context, roster, 0);

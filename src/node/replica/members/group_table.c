@@ -107,6 +107,7 @@ void tn__group_table_apply(struct tn__group_table *table, const struct tn__group
                 entry->former = entry->placement;
             }
             entry->placement = decision->placement;
+            entry->cluster = decision->cluster;
             entry->is_ended = entry->is_ended || decision->placement.awaits_refounding != 0;
         }
     }

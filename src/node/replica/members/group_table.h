@@ -28,6 +28,7 @@ struct tn__group_decision {
     bool needs_dissolution; /* of a group on all members that has the id (deletion.h) */
     struct tn__founding founding;
     struct tn__placement placement; /* version 0: none */
+    tn_member_set cluster;          /* the members of the roster that has the placement */
     uint32_t count;
     uint32_t keys[];
 };
@@ -38,6 +39,7 @@ struct tn__group_entry {
     struct tn__founding founding;
     struct tn__placement placement; /* as decided. Version 0: the group is on all members */
     struct tn__placement former;    /* if it is dissolved: the placement before that */
+    tn_member_set cluster;          /* the members of the roster that has `placement` */
     bool is_ended;                  /* G12: a placement has awaited a refounding */
     /* What this member has done for a refounding of this key, since its start. */
     uint32_t stored_id;      /* of the last first state that it has stored; 0: none */

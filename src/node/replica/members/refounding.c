@@ -88,6 +88,9 @@ static enum tn__refounding_hindrance find_hindrance(const struct tn__refounding_
     if (!recovers && request->stored_id != request->state_id) {
         return TN_HINDRANCE_NOT_STORED;
     }
+    if (status->may_be_free && status->has_lost_member) {
+        return TN_HINDRANCE_REMOVED;
+    }
     return status->may_be_free && (unreached & ~request->gone) != 0 ? TN_HINDRANCE_NOT_GONE
                                                                     : TN_HINDRANCE_NONE;
 }

@@ -58,7 +58,8 @@ struct tn__refounding_status {
     bool has_quorum;
     bool is_settled;
     bool may_be_free;
-    bool can_vote; /* the member could be the only voter of the next key */
+    bool has_lost_member; /* one of the former members has left the cluster since the key's end */
+    bool can_vote;        /* the member could be the only voter of the next key */
     struct tn__group_copy copy;
 };
 
@@ -84,6 +85,7 @@ enum tn__refounding_hindrance {
     TN_HINDRANCE_CANNOT_VOTE, /* the source can't be the only voter */
     TN_HINDRANCE_NOT_STORED,  /* the source lacks the backup */
     TN_HINDRANCE_NOT_GONE,    /* G12.free */
+    TN_HINDRANCE_REMOVED,     /* G12.free: a member can no longer confirm, or be named as gone */
     TN_HINDRANCE_AWAITED,     /* G12.held, for a founding without a state */
     TN_HINDRANCE_UNCONFIRMED, /* G12.over */
     TN_HINDRANCE_STORING,

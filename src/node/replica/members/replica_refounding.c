@@ -178,6 +178,10 @@ static void describe_refounding(const struct tn__replica *replica, const struct 
                       : entry->former.version != 0
                           ? tn__placement_resolve(&entry->former, seen->roster).members
                           : tn__roster_members(seen->roster);
+    tn_member_set at_end =
+        entry->cluster & (entry->former.version != 0 ? entry->former.members : TN_ALL_MEMBERS);
+    status->has_lost_member = placement->awaits_refounding != 0 &&
+                              tn__members_meant(seen->roster, at_end, placement->version) != at_end;
     status->connected = seen->view.connected;
     status->has_quorum =
         placement->members != 0 && tn__plan_quorum(seen, &group).kind == TN_OBSTACLE_NONE;

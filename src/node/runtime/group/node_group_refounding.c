@@ -46,6 +46,9 @@ void tn__node_add_hindrance(const struct tn_node *node, const struct tn__members
         [TN_HINDRANCE_NOT_GONE] =
             "it may be in the mode FREE, where nothing stops a member that is only cut off. Switch "
             "the missing members off, and then add --gone ",
+        [TN_HINDRANCE_REMOVED] =
+            "it may be in the mode FREE, and a member has left the cluster during the repair. "
+            "Switch that member off, run tenure groups dissolve, and then repeat this command",
         [TN_HINDRANCE_AWAITED] = "a recovery or a restore of it is not finished. Repeat that "
                                  "command, or give it up with tenure groups dissolve",
         [TN_HINDRANCE_UNCONFIRMED] =

@@ -123,6 +123,8 @@ static void G12_each_member_of_a_free_group_confirms_or_is_gone(void **state)
     assert_int_equal(next(&story).kind, TN_REFOUNDING_CONFIRM);
     story.request.confirmed |= E;
     assert_int_equal(next(&story).kind, TN_REFOUNDING_STORE);
+    story.status.has_lost_member = true;
+    expect_refusal(story, TN_HINDRANCE_REMOVED);
 }
 
 static void G12_a_request_refounds_at_most_once(void **state)
