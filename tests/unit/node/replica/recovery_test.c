@@ -447,7 +447,8 @@ static void a_removal_reports_a_directory_that_cannot_be_listed_or_synced(void *
     (void)state;
     bool is_gone;
     assert_int_equal(remove_and_lose_power(1, &is_gone), TN_ERROR_IO);
-    assert_int_equal(remove_and_lose_power(3, &is_gone), TN_ERROR_IO);
+    assert_int_equal(remove_and_lose_power(2, &is_gone), TN_ERROR_IO); /* is a former log kept? */
+    assert_int_equal(remove_and_lose_power(4, &is_gone), TN_ERROR_IO);
 }
 
 int main(void)
