@@ -216,10 +216,9 @@ static struct wording of_cause(struct tn__obstacle obstacle)
                                 "That can't be undone: " RECOVER_OR_DISSOLVE};
     }
     return (struct wording){"& has no quorum to rely on, as the disk of @ is full, hangs or fails",
-                            is_of_program(obstacle.group) ? FREE_SPACE
-                                ". If its data is lost: " RECOVER_OR_DISSOLVE
-                                                          : FREE_SPACE
-                                ". If its data is lost for good, see recovery.md"};
+                            is_of_program(obstacle.group)
+                                ? FREE_SPACE ". If its data is lost: " RECOVER_OR_DISSOLVE
+                                : FREE_SPACE ". If its data is lost for good, see recovery.md"};
 }
 
 static struct wording wording_of(struct tn__obstacle obstacle)
