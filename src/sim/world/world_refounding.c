@@ -21,7 +21,7 @@ uint32_t tn__world_upload(struct tn__world *world, uint32_t from, uint32_t sourc
     uint64_t slot = tn__world_serves(world, from, group->index) ? executor->state.slot : 0;
     if (slot == 0 || executor->ahead_upto > slot || executor->covered_most > slot ||
         tn__executor_halted(executor) != TN_HALT_NONE || group->has_flipped_bit ||
-        group->key > key) {
+        group->key > key || !tn__executor_saves_all(executor)) {
         return 0;
     }
     const struct tn__checkpoint_place place = tn__sim_checkpoint_place(receiver);

@@ -78,8 +78,8 @@ static void read_state(void)
     char line[64] = "";
     char *rest = NULL;
     FILE *file = fopen("state", "r");
-    if (file != NULL) {
-        tn_assert(fgets(line, sizeof(line), file) != NULL);
+    if (file != NULL) { /* it is empty while a test writes the first state, which has only zeros */
+        tn_assert(fgets(line, sizeof(line), file) != NULL || !ferror(file));
         fclose(file);
     }
     last_slot = stored_slot = strtoull(line, &rest, 10);
