@@ -65,6 +65,7 @@ REFUSED = [
     (f"migrate --from 127.0.0.1:{TARGET} --to", SAME),
     ("groups found 7 n9", SAME), ("groups add 7 n9", SAME), ("groups remove 7 n9", SAME),
     ("groups replace 7 n2 n9", SAME), ("groups cancel 7", SAME), ("groups dissolve --yes 7", SAME),
+    ("groups recover --yes 7", SAME), ("groups restore --yes 7 group.backup", SAME),
     ("members add n2 127.0.0.1:1", SAME), ("members cancel n2", SAME), ("leader move n1", SAME),
     ("role add app", ""), ("role grant app read /k", ""), ("role grant app write /k", ""),
     ("role grant app readwrite /k", ""), ("role show app", "/k"), ("role list", "app"),

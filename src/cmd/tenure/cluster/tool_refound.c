@@ -457,8 +457,8 @@ static int await_members(struct refounding *job, json_t **group)
 
 static int refound(struct refounding *job, json_t **group)
 {
-    int status = job->path != NULL ? open_backup(job) : TN_CMD_DONE;
-    status = status == TN_CMD_DONE ? fetch_copies(job) : status;
+    int status = fetch_copies(job);
+    status = status == TN_CMD_DONE && job->path != NULL ? open_backup(job) : status;
     bool repeats = status == TN_CMD_DONE && is_repeated(job);
     if (repeats) {
         tn__cmd_print(stderr,
