@@ -186,7 +186,9 @@ static void see_former_message(struct tn__log_judge *judge, const struct tn__sig
 {
     const struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
     bool is_free = judge->world->options.modes[sight->group] == TN_LOG_MODE_FREE;
-    if ((group->knew_end >> sight->process & 1U) != 0) {
+    /* A member answers CLOSING for any key, so that the sender can stop. */
+    if ((group->knew_end >> sight->process & 1U) != 0 &&
+        sight->message->kind != TN_LOG_CLOSING_ANSWER) {
         BROKEN("G12.refused", "it sends a message of key %u, which has ended", sight->key);
     }
     if (is_free && group->awaits_refounding && group->is_refounded &&
