@@ -118,6 +118,14 @@ static bool leave_refounded_group(struct tn__replica_group *group)
     return true;
 }
 
+/* G12: a disk may lose the checkpoint of a first state, and leave a blank log beside its files. */
+static bool has_refounded_state(const struct tn__replica_group *group)
+{
+    const struct tn__founding *own = tn__founding_of(group->replica->members.placements, group->id);
+    return own != NULL && own->state_id != 0 && group->executor != NULL &&
+           group->executor->covered_most != 0;
+}
+
 /* A group that gets a higher key moves back in the order, so the order is walked from its end. */
 static void take_last_keys(struct tn__replica *replica)
 {
@@ -128,7 +136,7 @@ static void take_last_keys(struct tn__replica *replica)
             continue;
         }
         uint32_t key = tn__foundings_last_key(replica->members.placements, group->id);
-        if (key != group->id && is_blank(group)) {
+        if (key != group->id && is_blank(group) && !has_refounded_state(group)) {
             tn__replica_rekey(replica, group, key);
         } else if (key != group->id) {
             leave_former_group(group, key);
