@@ -354,9 +354,16 @@ static void answer_reads(struct tn__log_turn *turn)
 
 /* ---- W3 -------------------------------------------------------------------------------------- */
 
+/* G7: a witness among the founders has no options for the group, and no position yet. */
+static bool lacks_window(const struct tn_log *log)
+{
+    return tn__log_is_witness(log) && log->options.unfounded != 0 &&
+           log->configurations.recorded == 0 && log->configurations.list[0].first_slot <= 2;
+}
+
 static uint64_t largest_window(const struct tn_log *log)
 {
-    uint64_t window = log->options.window_slots;
+    uint64_t window = lacks_window(log) ? TN_LOG_WINDOW_MAX : log->options.window_slots;
     tn_assert(log->configurations.count >= 1);
     for (uint32_t i = 0; i < log->configurations.count; i++) {
         window = tn__larger(window, log->configurations.list[i].window_slots);

@@ -11,6 +11,7 @@
 
 #define DELAY_NS_MIN (10 * TN_MICROSECOND)
 #define JOBS_TRIES_MAX 32
+#define REPAIRS_TRIES_MAX 1000
 #define JOBS_DRIFT_PPM_MAX 10000U
 
 /* Events under faults. */
@@ -794,6 +795,14 @@ static void draw_with_writers(const struct tn__swarm_request *request, struct tn
     writers->limit_ns = tn__random_below(&random, 3) == 2 || elects_slowly ? 20 * TN_SECOND : 0;
 }
 
+static bool suits_repairs(const struct tn__swarm_request *request, const struct tn__swarm *swarm)
+{
+    const struct tn__world_options *world = &swarm->world;
+    return world->moves_groups != 0 && world->groups_count >= 2 && swarm->spares_lease_trials &&
+           swarm->losses_count == 0 && !swarm->has_calm_loss &&
+           (world->nodes_count >= 3 || request->nodes != 0 || request->seed % 8 == 0);
+}
+
 /* G12. The operator's requests have no window and no mode, so all programs use the same (G7). Busy
  * clients leave unconfirmed entries. */
 static void draw_with_repairs(const struct tn__swarm_request *request, struct tn__swarm *swarm)
@@ -802,12 +811,14 @@ static void draw_with_repairs(const struct tn__swarm_request *request, struct tn
     struct tn__swarm_request base = *request;
     struct tn__world_options *world = &swarm->world;
     base.workload = TN_WORKLOAD_MEMBERS;
+    int tries = REPAIRS_TRIES_MAX;
     do {
         base.seed = tn__random_next(&random);
         draw_options(&base, swarm);
-    } while (world->moves_groups == 0 || world->groups_count < 2 || !swarm->spares_lease_trials ||
-             swarm->losses_count > 0 || swarm->has_calm_loss ||
-             (world->nodes_count < 3 && request->nodes == 0 && request->seed % 8 != 0));
+    } while (!suits_repairs(request, swarm) && tries-- > 0);
+    if (!suits_repairs(request, swarm)) { /* the request allows no change of members */
+        return;
+    }
     if (request->seed % 3 != 0) { /* a repair needs the cluster's quorum */
         thin_out_faults(swarm);
     }

@@ -131,6 +131,28 @@ static void G2_a_leader_of_the_former_mode_begins_anew(void **state)
     cluster_free(cluster);
 }
 
+static void W3_a_witness_without_a_record_of_the_window_assumes_the_largest(void **state)
+{
+    (void)state;
+    const struct tn_log_options options = {
+        .window_slots = 16, .unfounded = 1, .mode = TN_LOG_MODE_FREE};
+    for (uint32_t window_slots = 0; window_slots <= 16; window_slots += 16) {
+        struct log_cluster *cluster = cluster_new_with_witnesses(3, &options, 1U << 2);
+        for (uint32_t node = 0; node < 3; node++) {
+            found(cluster, node, settings(1, window_slots, window_slots ? TN_LOG_MODE_FREE : 0));
+        }
+        cluster_propose(cluster, 0, 1);
+        cluster_pass(cluster, TN_SECOND);
+        cluster_crash(cluster, 2);
+        cluster->nodes[2].votes_less = 1;
+        log_cluster_start(cluster, 2);
+        cluster_pass(cluster, 600 * TN_SECOND);
+        assert_int_not_equal(log_cluster_status(cluster, 2).state, TN_LOG_STATE_DAMAGED);
+        assert_int_equal(cluster->committed > TN_LOG_WINDOW_MAX, window_slots == 0);
+        cluster_free(cluster);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -140,6 +162,7 @@ int main(void)
         cmocka_unit_test(G7_only_the_first_record_counts_and_a_free_group_keeps_the_last_token),
         cmocka_unit_test(
             G7_a_member_stops_if_it_has_read_a_change_with_another_window_than_the_recorded_one),
+        cmocka_unit_test(W3_a_witness_without_a_record_of_the_window_assumes_the_largest),
         cmocka_unit_test(G2_a_leader_of_the_former_mode_begins_anew),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
