@@ -125,6 +125,8 @@ def state_in_files(a, b, once_id):
     suite.check("a deletion does not take the first state away", "being repaired" in said, said)
     suite.check("the source opens the new group through kills", open_through_kills(b) > 3)
     b.do("open", 1)
+    ends("a repetition with other members fails",
+         groups([a, b], *words[:2], "--members", "a,b,c"), 1, "on other members")
     ends("a repetition finishes the command", groups([a, b], *words), 0, "already", "settled")
     equal("both members have the state, with its files",
           [(one.counts(0)[:2], one.has_ballast()) for one in (a, b)], [([2, 1], True)] * 2)
@@ -135,8 +137,11 @@ def state_in_files(a, b, once_id):
 def former_member(c):
     c.restart()
     start([c], (0, 1))
-    for group in 0, 1:
-        begin_anew(c, group)
+    begin_anew(c, 0)
+    # Group 1 has no state outside the library. If c knows of the repair, the opening retires it.
+    assert wait_for(lambda: has_left(c, 1) or (c.data / "00000001.former.log").exists())
+    for command in "close", "discard", "open":
+        c.do(command, 1)
     equal("a former member is outside", c.ask("add", 0, 1).split()[0], "NOT_IN_GROUP")
     ends("it keeps its former log", tool("log", "dump", c.data / "00000000.former.log"), 0,
          "payload")

@@ -188,6 +188,23 @@ static bool is_repeated(const struct refounding *job)
            tn__refounding_is_repeated(&status, job->state_id);
 }
 
+/* Is each member that --members names in the group? */
+static bool has_named_members(const struct refounding *job)
+{
+    const char *names = tn__flag_text(&job->tool->options, "members");
+    const json_t *member;
+    size_t i;
+    size_t missing = names != NULL;
+    for (const char *at = names; at != NULL && (at = strchr(at, ',')) != NULL; at++) {
+        missing++;
+    }
+    json_array_foreach(json_object_get(job->group, "members"), i, member)
+    {
+        missing -= names != NULL && is_named(names, tn__json_text(member, "name", ""));
+    }
+    return missing == 0;
+}
+
 /* ---- The plan -------------------------------------------------------------------------------- */
 
 static void print_copies(const struct refounding *job)
@@ -274,7 +291,7 @@ static int pick_source(struct refounding *job)
     if (from != NULL ? job->source < 0 : recovers && unasked != NULL) {
         return tn__tool_fail(tool, TN_CMD_FAILED, "unreachable",
                              "nothing was changed, as no endpoint has answered as %.200s. Add its "
-                             "client port to --endpoints%s",
+                             "client port to --endpoints if it runs%s",
                              from != NULL ? from : unasked,
                              from != NULL ? "" : ", or choose another survivor with --from");
     }
@@ -460,7 +477,12 @@ static int refound(struct refounding *job, json_t **group)
     int status = fetch_copies(job);
     status = status == TN_CMD_DONE && job->path != NULL ? open_backup(job) : status;
     bool repeats = status == TN_CMD_DONE && is_repeated(job);
-    if (repeats) {
+    if (repeats && !has_named_members(job)) {
+        status = tn__tool_fail(job->tool, TN_CMD_FAILED, "conflict",
+                               "group %u was repaired already, on other members, so nothing was "
+                               "changed. Change them with tenure groups add or replace",
+                               job->id);
+    } else if (repeats) {
         tn__cmd_print(stderr,
                       "tenure: group %u was %s already, and keeps the writes since then. To begin "
                       "anew once more, add --again\n",

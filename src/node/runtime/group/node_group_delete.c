@@ -227,7 +227,9 @@ void tn__group_hear_other_key(struct tn__groups *groups, uint32_t member, uint32
     }
     bool is_new = group->other_key_at == 0 || now > group->other_key_at + OTHER_KEY_NS;
     group->other_key_at = now + (is_new ? OTHER_KEY_PATIENCE_NS : OTHER_KEY_NS);
-    if (is_new) {
+    const struct tn__group_entry *lower = tn__group_table_find(
+        groups->node->replica->members.placements, key < group->key ? key : group->key);
+    if (is_new || (lower != NULL && lower->is_ended)) { /* G12: a repair gives the next key, too */
         return;
     }
     tn__node_log(
