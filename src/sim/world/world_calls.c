@@ -309,7 +309,7 @@ bool tn__world_settle_group(struct tn__world *world, uint32_t index, uint32_t ke
     if (tn__sim_store_retire(group)) {
         return false;
     }
-    bool is_refused = world->options.refounds != 0 && /* G12.kept: since the program has closed it */
+    bool is_refused = world->options.refounds != 0 && /* G12.kept: since the program closed it */
                       tn__replica_check_deletion(process->replica, key) == TN_ERROR_NOT_IN_GROUP;
     if (deletes && found == key && !is_refused &&
         tn__repair_delete_group(process->replica, &process->recovery, which, &record) == TN_OK) {

@@ -57,7 +57,7 @@ static int print_pairs(struct tn__walk *walk, int64_t limit, bool with_values)
     return status;
 }
 
-/* With --json, the output is the one answer that has all pairs. After a failure it lacks its end. */
+/* With --json, the output is one answer with all pairs. After a failure it lacks its end. */
 static int print_range(struct tn__walk *walk, bool with_values)
 {
     static char buffer[1 << 16];

@@ -62,6 +62,13 @@ static bool take_payloads(struct tn__replica *replica, const struct tn__replica_
     return true;
 }
 
+static bool is_for_log_machine(struct tn__replica_group *group, struct tn_log_message *message)
+{
+    return tn__replica_counts(group, message->from, message->kind) &&
+           tn__replica_admits(group, message) && !is_stale_heartbeat(group, message) &&
+           !tn__replica_awaits_naming(group, message);
+}
+
 /* Find the groups that the frame names. A single message has no later one to fetch for. */
 static void begin_sweep(struct tn__replica *replica, struct tn__log_reader reader)
 {
@@ -122,9 +129,7 @@ enum tn__frame_fault tn__replica_take_messages(struct tn__replica *replica, uint
         if (group != NULL && message.kind == TN_LOG_FETCH) {
             tn__replica_transfer_message(group, &message, NULL, 0);
         }
-        if (group == NULL || !tn__replica_counts(group, member, message.kind) ||
-            !tn__replica_admits(group, &message) || is_stale_heartbeat(group, &message) ||
-            tn__replica_awaits_naming(group, &message) ||
+        if (group == NULL || !is_for_log_machine(group, &message) ||
             !take_payloads(replica, group, message.entries_count)) {
             counters->log_messages_stray += 1;
             continue;
