@@ -6,7 +6,7 @@
 #include "paxos/lease/quorum.h"
 
 struct tn__lease_query tn__lease_query_begin(const struct tn_lease *lease, uint32_t table,
-                                             tn_time now)
+                                             tn_member_set own, tn_time now)
 {
     return (struct tn__lease_query){
         .begun_at = now,
@@ -14,6 +14,7 @@ struct tn__lease_query tn__lease_query_begin(const struct tn_lease *lease, uint3
         .drift_ppm = lease->drift_ppm,
         .version = lease->change.newest.version,
         .voters = lease->change.newest.voters,
+        .own = own,
     };
 }
 
@@ -61,12 +62,17 @@ enum tn__query_outcome tn__lease_query_take(struct tn__lease_query *query, tn_me
     if (report->lease_ns != query->lease_ns || (!is_first_round && report->quiet_ns <= age)) {
         return TN_QUERY_IN_USE;
     }
-    if (is_first_round) {
-        query->free |= from;
-        return tn__quorum_reached(query->free, query->voters) ? TN_QUERY_CONFIRM : TN_QUERY_OPEN;
+    if (!is_first_round) {
+        query->confirmed |= from;
+        return query->confirmed == query->free ? TN_QUERY_FREE : TN_QUERY_OPEN;
     }
-    query->confirmed |= from;
-    return query->confirmed == query->free ? TN_QUERY_FREE : TN_QUERY_OPEN;
+    bool is_made_last = (query->free & ~query->own) == 0;
+    query->free |= from;
+    if (!tn__quorum_reached(query->free, query->voters)) {
+        return TN_QUERY_OPEN;
+    }
+    query->confirmed = is_made_last ? from : 0;
+    return query->confirmed == query->free ? TN_QUERY_FREE : TN_QUERY_CONFIRM;
 }
 
 bool tn__lease_query_is_restarting(const struct tn__lease_query *query)

@@ -5,7 +5,11 @@
  * While a client may use a lock, a majority has a live lease or is in its restart wait (A4). But
  * that majority changes with each renewal, move and adoption, and the reports of one round are made
  * at different times. So in round 2 each acceptor confirms that it has accepted nothing since the
- * query began. Then a majority had no lease at one instant, between the rounds.
+ * query began. Then a majority had no lease at one instant: that of the last report of round 1.
+ *
+ * So the acceptor that has reported last need not confirm. The order of two reports is known only
+ * if one is the node's own, which it makes before any other. With up to three voters, round 2 then
+ * needs no message.
  *
  * An acceptor knows that from the time for which it keeps the name (lease_table.h). A full table
  * drops names early, so an unknown name has the latest such time of all dropped ones. The query
@@ -33,7 +37,7 @@ struct tn__query_report {
 
 enum tn__query_outcome {
     TN_QUERY_OPEN,    /* more reports are needed */
-    TN_QUERY_CONFIRM, /* send round 2 to `free`, and pass on no more reports of round 1 */
+    TN_QUERY_CONFIRM, /* send round 2 to `free & ~confirmed`; pass on no more reports of round 1 */
     TN_QUERY_FREE,
     TN_QUERY_IN_USE,
 };
@@ -44,13 +48,14 @@ struct tn__lease_query {
     uint32_t drift_ppm;
     uint32_t version;
     tn_member_set voters;
+    tn_member_set own;       /* this node, whose report must be the first to be made */
     tn_member_set free;      /* in round 1 */
     tn_member_set waiting;   /* in round 1 */
-    tn_member_set confirmed; /* in round 2 */
+    tn_member_set confirmed; /* in round 2, or by the last report of round 1 */
 };
 
 struct tn__lease_query tn__lease_query_begin(const struct tn_lease *lease, uint32_t table,
-                                             tn_time now);
+                                             tn_member_set own, tn_time now);
 
 /* The report of this node. For a table that it does not have, that is of no version. */
 struct tn__query_report tn__lease_query_report(const struct tn_lease *lease, uint32_t table,

@@ -126,6 +126,7 @@ void tn__forward_check_conclude(struct tn__forward *forward, struct tn__forward_
     tn__forward_fail(forward, entry, is_excused ? TN__CLIENT_UNCHECKED : TN__CLIENT_NO_QUORUM);
 }
 
+/* The own reply is of `now`, and so older than that of each other member. */
 static void ask_check_round(struct tn__forward *forward, struct tn__forward_entry *entry,
                             tn_member_set members, struct tn__span name, tn_time now)
 {
@@ -215,7 +216,7 @@ void tn__forward_check_reply(struct tn__forward *forward, struct tn__forward_ent
     entry->awaited &= ~place;
     if (outcome == TN_QUERY_CONFIRM) {
         tn__forward_renumber(forward, entry);
-        ask_check_round(forward, entry, entry->query.free,
+        ask_check_round(forward, entry, entry->query.free & ~entry->query.confirmed,
                         (struct tn__span){(const uint8_t *)entry->name, entry->name_bytes}, now);
     } else if (outcome != TN_QUERY_OPEN) {
         tn__forward_fail(forward, entry,
@@ -237,7 +238,8 @@ bool tn__forward_check_name(struct tn__forward *forward, enum tn__forward_operat
     struct tn__forward_entry *entry = tn__forward_add(forward, &request, caller, now);
     if (entry != NULL) {
         entry->step = is_query ? TN_FORWARD_QUERY : TN_FORWARD_STALL;
-        entry->query = tn__lease_query_begin(forward->options.leases, 0, now);
+        tn_member_set self = tn__forward_place(forward, forward->options.clients->options.member);
+        entry->query = tn__lease_query_begin(forward->options.leases, 0, self, now);
         ask_check_round(forward, entry, is_query ? entry->query.voters : UINT32_MAX, name, now);
     }
     return entry != NULL;

@@ -200,7 +200,7 @@ an_acceptor_reports_to_a_query_whether_it_has_a_lease_and_since_when_it_is_quiet
     assert_false(report_x(bench, 0, bench->now + D_A).has_lease);
     assert_int_equal(report_x(bench, 0, bench->now + 2 * D_A).quiet_ns, D_A);
 
-    struct tn__lease_query query = tn__lease_query_begin(bench->lease, 0, bench->now + D_A);
+    struct tn__lease_query query = tn__lease_query_begin(bench->lease, 0, 1, bench->now + D_A);
     const struct tn__query_report report = report_x(bench, 0, bench->now + D_A);
     const tn_member_set senders[] = {1, 4, 4, 1};
     const enum tn__query_outcome outcomes[] = {TN_QUERY_OPEN, TN_QUERY_CONFIRM, TN_QUERY_OPEN,

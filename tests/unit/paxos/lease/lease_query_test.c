@@ -3,7 +3,8 @@
  * A client uses a lock all the time, so the query must never find the name free. The model allows
  * each history in which a majority has a lease or is in its restart wait at each instant: any
  * acceptor may accept, lose its lease, or restart. That covers renewals, moves and adoptions. A
- * report and its arrival are separate steps. A full table may drop the name whenever it is free. */
+ * report and its arrival are separate steps. A full table may drop the name whenever it is free.
+ * The query runs at a node whose own acceptor reports first, or at one whose acceptor is not asked. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -19,6 +20,7 @@
 #define VOTERS 3U
 #define ALL 7U
 #define ASKED 6U /* two reports decide, and the acceptors are alike */
+#define OWN 2U
 #define LEASE 2U /* in ticks; also the restart wait, and the time for which a name is kept */
 #define TICKS 3U
 
@@ -30,7 +32,8 @@ enum variant {
     NO_QUIET_TIME,
     NO_RESTART_WAIT,
     NO_INHERITED_TIME,
-    NO_TIME_LIMIT
+    NO_TIME_LIMIT,
+    OWN_REPORT_IS_LATE
 };
 
 struct acceptor {
@@ -51,6 +54,7 @@ struct state {
 
 struct model {
     enum variant variant;
+    uint8_t own; /* OWN or 0 */
     struct search search;
     uint32_t from;
     bool finds_free;
@@ -71,8 +75,11 @@ static void deliver(struct model *model, struct state state, uint32_t i)
 {
     enum variant variant = model->variant;
     const struct acceptor *seen = &state.reports[i];
-    struct tn__lease_query query = {
-        .lease_ns = LEASE, .voters = ALL, .free = state.free, .confirmed = state.confirmed};
+    struct tn__lease_query query = {.lease_ns = LEASE,
+                                    .voters = ALL,
+                                    .own = model->own,
+                                    .free = state.free,
+                                    .confirmed = state.confirmed};
     const struct tn__query_report report = {
         .lease_ns = LEASE,
         .quiet_ns = variant == NO_QUIET_TIME ? LEASE : seen->quiet,
@@ -86,7 +93,7 @@ static void deliver(struct model *model, struct state state, uint32_t i)
     state.reported &= (uint8_t)~(1U << i);
     state.reports[i] = (struct acceptor){0};
     if (outcome == TN_QUERY_CONFIRM) {
-        state.asked = state.free;
+        state.asked = state.free & ~state.confirmed;
         state.reported = 0;
         memset(state.reports, 0, sizeof(state.reports));
     }
@@ -120,6 +127,9 @@ static void expand(struct model *model, const struct state *state, uint32_t i)
         next.reports[i] = state->acceptors[i];
         next.asked &= (uint8_t)~(1U << i);
         next.reported |= (uint8_t)(1U << i);
+        if (model->variant != OWN_REPORT_IS_LATE && 1U << i == model->own && state->free == 0) {
+            next.asked = ASKED & ~OWN;
+        }
         reach(model, &next, "reports", i);
     }
     if ((state->reported >> i & 1U) != 0) {
@@ -127,11 +137,12 @@ static void expand(struct model *model, const struct state *state, uint32_t i)
     }
 }
 
-static bool finds_free(enum variant variant)
+static bool finds_free(enum variant variant, uint8_t own)
 {
-    struct model model = {.variant = variant, .search = search_new(sizeof(struct state))};
+    struct model model = {
+        .variant = variant, .own = own, .search = search_new(sizeof(struct state))};
     struct state state = {.acceptors = {{1, LEASE, 0}, {1, LEASE, 0}, {0, LEASE, 0}},
-                          .asked = ASKED};
+                          .asked = own != 0 && variant != OWN_REPORT_IS_LATE ? own : ASKED};
     reach(&model, &state, NULL, 0);
     state.acceptors[2].has_lease = 1;
     reach(&model, &state, NULL, 0);
@@ -160,18 +171,42 @@ static void a_lock_in_use_is_never_found_free(void **unused)
 {
     (void)unused;
     for (enum variant variant = SOUND; variant <= NO_TIME_LIMIT; variant++) {
-        assert_int_equal(finds_free(variant), variant != SOUND);
+        assert_int_equal(finds_free(variant, 0), variant != SOUND);
+        assert_int_equal(finds_free(variant, OWN), variant != SOUND);
+    }
+    assert_true(finds_free(OWN_REPORT_IS_LATE, OWN));
+}
+
+static void with_three_voters_only_the_own_acceptor_confirms(void **unused)
+{
+    (void)unused;
+    static const struct {
+        tn_member_set voters, own, free, unconfirmed;
+    } rows[] = {{7, 1, 5, 1}, {3, 1, 3, 1}, {1, 1, 1, 0}, {7, 1, 6, 6}, {31, 1, 7, 7}};
+    const struct tn__query_report report = {.lease_ns = LEASE, .quiet_ns = LEASE};
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct tn__lease_query query = {
+            .lease_ns = LEASE, .voters = rows[i].voters, .own = rows[i].own};
+        enum tn__query_outcome outcome = TN_QUERY_OPEN;
+        for (tn_member_set from = 1; from <= rows[i].free; from <<= 1) {
+            outcome = (rows[i].free & from) != 0 ? tn__lease_query_take(&query, from, &report, 0)
+                                                 : outcome;
+        }
+        assert_int_equal(outcome, rows[i].unconfirmed == 0 ? TN_QUERY_FREE : TN_QUERY_CONFIRM);
+        assert_int_equal(query.free & ~query.confirmed, rows[i].unconfirmed);
     }
 }
 
 static void other_versions_and_lease_times_prove_nothing(void **unused)
 {
     (void)unused;
-    struct tn__lease_query query = {.lease_ns = LEASE, .version = 2, .voters = 1};
+    struct tn__lease_query query = {.lease_ns = LEASE, .version = 2, .voters = 3};
     struct tn__query_report report = {.lease_ns = LEASE, .quiet_ns = LEASE, .version = 1};
     assert_int_equal(tn__lease_query_take(&query, 1, &report, 0), TN_QUERY_OPEN);
+    assert_int_equal(query.free, 0);
     report.version = 2;
-    assert_int_equal(tn__lease_query_take(&query, 1, &report, 0), TN_QUERY_CONFIRM);
+    assert_int_equal(tn__lease_query_take(&query, 1, &report, 0), TN_QUERY_OPEN);
+    assert_int_equal(tn__lease_query_take(&query, 2, &report, 0), TN_QUERY_CONFIRM);
     report.lease_ns++;
     assert_int_equal(tn__lease_query_take(&query, 1, &report, 0), TN_QUERY_IN_USE);
 }
@@ -194,6 +229,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lock_in_use_is_never_found_free),
+        cmocka_unit_test(with_three_voters_only_the_own_acceptor_confirms),
         cmocka_unit_test(other_versions_and_lease_times_prove_nothing),
         cmocka_unit_test(silence_is_no_restart_wait),
     };
