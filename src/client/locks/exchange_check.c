@@ -121,7 +121,7 @@ void tn__exchange_check(struct tn__exchange *exchange)
     } else if (status != 200) {
         event->kind = TN_LOCK_GOT_REFUSED;
     } else if (exchange->action->operation == TN_LOCK_OP_CHECK_QUEUE) {
-        if (!tn__exchange_queue(exchange, json)) {
+        if (!tn__exchange_queue(exchange, json, NULL)) {
             event->kind = TN_LOCK_GOT_UNAVAILABLE; /* a refusal would skip the check */
         }
     } else {

@@ -15,10 +15,22 @@ json_t *tn__queue_range(const char *name)
     return tn__json_range(prefix, strlen(prefix), true);
 }
 
+static json_t *encode_key(const char *name, const char *suffix)
+{
+    char key[TN_LOCK_NAME_BYTES_MAX + TN_DURABLE_SUFFIX_BYTES];
+    (void)snprintf(key, sizeof(key), "%s%s", name, suffix);
+    return tn__json_encode(key, strlen(key));
+}
+
+json_t *tn__queue_part(const char *name, const char *from, const char *end)
+{
+    return json_pack("{s:o, s:o, s:s, s:s}", "key", encode_key(name, from), "range_end",
+                     encode_key(name, end), "sort_order", "DESCEND", "sort_target", "CREATE");
+}
+
 json_t *tn__queue_request(const char *name)
 {
-    return tn__json_merge(tn__queue_range(name), json_pack("{s:s, s:s}", "sort_order", "DESCEND",
-                                                           "sort_target", "CREATE"));
+    return tn__queue_part(name, "/", "0");
 }
 
 /* The suffix of a client's key shows its lock mode. Any other key is foreign. False: out of memory,
@@ -34,16 +46,25 @@ static bool read_mode(const json_t *pair, size_t name_bytes, struct tn__durable_
     return true;
 }
 
-bool tn__queue_open(struct tn__key_queue *queue, const char *name, const json_t *answer)
+static int64_t creation_at(const json_t *pairs, size_t position)
 {
-    const json_t *pairs = json_object_get(answer, "kvs");
-    size_t count = json_array_size(pairs);
+    return tn__json_integer(json_array_get(pairs, position), "create_revision");
+}
+
+bool tn__queue_open_parts(struct tn__key_queue *queue, const char *name, const json_t *one,
+                          const json_t *other)
+{
+    const json_t *pairs[] = {json_object_get(one, "kvs"), json_object_get(other, "kvs")};
+    size_t left[] = {json_array_size(pairs[0]), json_array_size(pairs[1])};
+    size_t count = left[0] + left[1];
     *queue = (struct tn__key_queue){
         .pairs = json_array(),
         .modes = calloc(count + 1, sizeof(*queue->modes)),
     };
     while (queue->modes != NULL && queue->count < count) {
-        json_t *pair = json_array_get(pairs, count - 1 - queue->count);
+        size_t part = left[0] == 0 || (left[1] > 0 && creation_at(pairs[1], left[1] - 1) <
+                                                          creation_at(pairs[0], left[0] - 1));
+        json_t *pair = json_array_get(pairs[part], --left[part]);
         if (json_array_append(queue->pairs, pair) != 0 ||
             !read_mode(pair, strlen(name), &queue->modes[queue->count])) {
             return false;
@@ -51,6 +72,11 @@ bool tn__queue_open(struct tn__key_queue *queue, const char *name, const json_t 
         queue->count++;
     }
     return queue->modes != NULL;
+}
+
+bool tn__queue_open(struct tn__key_queue *queue, const char *name, const json_t *answer)
+{
+    return tn__queue_open_parts(queue, name, answer, NULL);
 }
 
 void tn__queue_close(struct tn__key_queue *queue)
@@ -62,7 +88,7 @@ void tn__queue_close(struct tn__key_queue *queue)
 
 int64_t tn__queue_token(const struct tn__key_queue *queue, size_t position)
 {
-    return tn__json_integer(json_array_get(queue->pairs, position), "create_revision");
+    return creation_at(queue->pairs, position);
 }
 
 const char *tn__queue_mode_text(char text[TN_QUEUE_MODE_BYTES], struct tn__durable_mode mode)

@@ -20,10 +20,17 @@ json_t *tn__queue_range(const char *name);
 /* Build the range request that reads a lock's queue: all keys below NAME/, the newest first. */
 json_t *tn__queue_request(const char *name);
 
+/* The same for the keys from NAME + `from` up to NAME + `end`. */
+json_t *tn__queue_part(const char *name, const char *from, const char *end);
+
 /* Fill a queue from the response to tn__queue_request(). False: out of memory. Call
  * tn__queue_close() in both cases. */
 bool tn__queue_open(struct tn__key_queue *queue, const char *name, const json_t *answer);
 void tn__queue_close(struct tn__key_queue *queue);
+
+/* As tn__queue_open(), from the responses for two parts. `other` may be NULL. */
+bool tn__queue_open_parts(struct tn__key_queue *queue, const char *name, const json_t *one,
+                          const json_t *other);
 
 /* The fencing token of the key at this position in the queue: the revision that created the key. */
 int64_t tn__queue_token(const struct tn__key_queue *queue, size_t position);

@@ -237,12 +237,11 @@ static void on_lease_query(struct tn__lock_client *client, const struct tn__lock
 /* The holders are the first keys. A waiter finds the plain lock when its turn comes. */
 static bool has_other_holder(const struct tn__lock_queue *queue)
 {
-    size_t first = 0;
-    while (first < queue->count && queue->keys[first].is_outer) {
-        first++;
+    size_t holder = tn__durable_next_holder(queue->modes, queue->count, 0);
+    while (holder < queue->count && queue->keys[holder].is_outer) {
+        holder = tn__durable_next_holder(queue->modes, queue->count, holder + 1);
     }
-    return first < queue->count &&
-           tn__durable_decide(queue->modes, first).verdict == TN_DURABLE_HOLDS;
+    return holder < queue->count;
 }
 
 /* The client does not wait for other holders: two such clients would wait for each other. */

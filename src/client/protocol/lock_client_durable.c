@@ -318,6 +318,9 @@ static void read_queue_turn(struct tn__lock_client *client)
     client->action.closes_stream = true;
     read_queue_window(client, needs_all ? 0 : tn__durable_window(options->mode),
                       waiter_deadline(client));
+    /* An outer lock may be one of the readers. */
+    client->action.skips_readers =
+        needs_all && options->mode.kind == TN_DURABLE_READER && !options->has_durable_outer;
 }
 
 /* ---- A lease and its key --------------------------------------------------------------------- */

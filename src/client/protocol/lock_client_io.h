@@ -104,6 +104,7 @@ struct tn__lock_action {
     int64_t lease;
     size_t keys_max;      /* READ_QUEUE: the newest ones; 0: all */
     int64_t revision_max; /* READ_QUEUE: of their creation */
+    bool skips_readers;   /* READ_QUEUE of all keys: but not those that begin with NAME/shared- */
 };
 
 /* ---- Reasons --------------------------------------------------------------------------------- */

@@ -121,9 +121,8 @@ static bool find_durable_holders(struct search *search)
     struct tn__key_queue queue;
     bool is_fine = tn__queue_open(&queue, search->name, search->answer->json) ||
                    give_up(search, "has answered, but this process is out of memory");
-    for (size_t i = 0; is_fine && i < queue.count && queue.modes[i].kind != TN_DURABLE_FOREIGN &&
-                       tn__durable_decide(queue.modes, i).verdict == TN_DURABLE_HOLDS;
-         i++) {
+    for (size_t i = 0;
+         is_fine && (i = tn__durable_next_holder(queue.modes, queue.count, i)) < queue.count; i++) {
         const char *label = tn__json_text(json_array_get(queue.pairs, i), "value", "");
         is_fine = add_holder(search, json_string(label), tn__queue_token(&queue, i), NULL);
     }

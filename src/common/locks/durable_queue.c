@@ -18,7 +18,7 @@ size_t tn__durable_suffix(char suffix[TN_DURABLE_SUFFIX_BYTES], struct tn__durab
     if (mode.kind == TN_DURABLE_LIMITED) {
         tn__text_add(&text, DURABLE_LIMIT_PREFIX "%lu-", (unsigned long)mode.limit);
     } else {
-        tn__text_add(&text, "%s", mode.kind == TN_DURABLE_READER ? "/shared-" : "/");
+        tn__text_add(&text, "%s", mode.kind == TN_DURABLE_READER ? TN_DURABLE_SHARED : "/");
     }
     unsigned long long digits = (unsigned long long)lease;
     tn__text_add(&text, "%s%llx", lease < 0 ? "-" : "", lease < 0 ? 0 - digits : digits);
@@ -56,17 +56,22 @@ static uint32_t durable_limit_in(const char *suffix, size_t bytes)
 struct tn__durable_mode tn__durable_parse(const char *key, size_t key_bytes, size_t name_bytes,
                                           int64_t lease)
 {
-    const struct tn__durable_mode foreign = {.kind = TN_DURABLE_FOREIGN};
-    if (lease == 0 || name_bytes >= key_bytes) {
+    struct tn__durable_mode foreign = {.kind = TN_DURABLE_FOREIGN};
+    if (name_bytes >= key_bytes) {
         return foreign;
     }
     const char *suffix = key + name_bytes;
     size_t bytes = key_bytes - name_bytes;
+    foreign.is_like_reader = bytes >= strlen(TN_DURABLE_SHARED) &&
+                             memcmp(suffix, TN_DURABLE_SHARED, strlen(TN_DURABLE_SHARED)) == 0;
+    if (lease == 0) {
+        return foreign;
+    }
     uint32_t limit = durable_limit_in(suffix, bytes);
     struct tn__durable_mode mode = {.kind = TN_DURABLE_WRITER};
     if (limit != 0) {
         mode = (struct tn__durable_mode){.kind = TN_DURABLE_LIMITED, .limit = limit};
-    } else if (bytes > 1 && suffix[1] == 's') {
+    } else if (foreign.is_like_reader) {
         mode.kind = TN_DURABLE_READER;
     }
     char expected[TN_DURABLE_SUFFIX_BYTES];
@@ -116,9 +121,10 @@ struct tn__durable_decision tn__durable_decide(const struct tn__durable_mode *qu
                                                size_t position)
 {
     const struct tn__durable_mode own = queue[position];
+    bool is_reader = own.kind == TN_DURABLE_READER;
     size_t after_writer = 0; /* the position after the nearest earlier writer; 0: there is none */
     for (size_t i = 0; i < position && !durable_is_exclusive(own); i++) {
-        if (durable_is_exclusive(queue[i])) {
+        if (durable_is_exclusive(queue[i]) && !(is_reader && queue[i].is_like_reader)) {
             after_writer = i + 1;
         } else if (queue[i].limit != own.limit) { /* rule 4 */
             return (struct tn__durable_decision){.verdict = TN_DURABLE_REFUSED, .blocker = i};
@@ -126,7 +132,6 @@ struct tn__durable_decision tn__durable_decide(const struct tn__durable_mode *qu
     }
     /* Rules 1 and 3: a writer waits like a semaphore client with the limit 1. */
     size_t limit = tn__durable_window(own);
-    bool is_reader = own.kind == TN_DURABLE_READER;
     if (!is_reader && position >= limit && after_writer <= position - limit) {
         return (struct tn__durable_decision){TN_DURABLE_WAITS, position - limit, limit,
                                              position - 1};
@@ -136,4 +141,13 @@ struct tn__durable_decision tn__durable_decide(const struct tn__durable_mode *qu
                                              is_reader ? after_writer - 1 : position - 1};
     }
     return (struct tn__durable_decision){.verdict = TN_DURABLE_HOLDS};
+}
+
+size_t tn__durable_next_holder(const struct tn__durable_mode *queue, size_t count, size_t from)
+{
+    while (from < count && queue[from].kind == TN_DURABLE_FOREIGN) {
+        from++;
+    }
+    bool holds = from < count && tn__durable_decide(queue, from).verdict == TN_DURABLE_HOLDS;
+    return holds ? from : count;
 }

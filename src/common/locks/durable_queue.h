@@ -12,7 +12,8 @@
  *
  * Rules
  *   1  A writer holds the lock when no earlier key exists.
- *   2  A reader holds it when all earlier keys are readers.
+ *   2  A reader holds it when all earlier keys begin with NAME/shared-. These are the readers, and
+ *      perhaps foreign keys, which a reader could not find without reading all readers.
  *   3  A semaphore client with the limit N holds it when there are fewer than N earlier keys, and
  *      all of them are semaphore keys with the same N.
  *   4  A semaphore client is refused when an earlier key is a reader or has a different N. A reader
@@ -25,10 +26,11 @@
  * earlier writer or foreign key, or else its N nearest earlier keys. So a release wakes the clients
  * that get the lock, and at most N others (1 without a limit).
  *
- * A reader or semaphore client reads all earlier keys once, on arrival, for rule 4. Each other read
- * is a *window*: the nearest keys among those that can still block the client. If a full window
- * yields HOLDS, a key before it may block, and the caller reads a window of twice the size. That
- * happens only to a reader whose writer has left without the lock.
+ * A reader or semaphore client reads all earlier keys once, on arrival, for rule 4. A reader may
+ * leave out those of rule 2, so its cost does not grow with the holders. Each other read is a
+ * *window*: the nearest keys among those that can still block the client. If a full window yields
+ * HOLDS, a key before it may block, and the caller reads a window of twice the size. That happens
+ * only to a reader whose writer has left without the lock.
  *
  * Each read is linearizable and checks the client's own key. The watch starts at the revision of
  * that read. tests/unit/common/locks/durable_queue_test.c searches all small queues. */
@@ -44,6 +46,10 @@
 
 #define TN_DURABLE_LIMIT_MAX UINT32_MAX
 
+/* The suffixes of rule 2 are those from the first of these up to the second. */
+#define TN_DURABLE_SHARED "/shared-"
+#define TN_DURABLE_SHARED_END "/shared."
+
 enum tn__durable_kind {
     TN_DURABLE_WRITER = 0,
     TN_DURABLE_READER,
@@ -54,6 +60,7 @@ enum tn__durable_kind {
 struct tn__durable_mode {
     enum tn__durable_kind kind;
     uint32_t limit; /* most clients that may hold the lock at once; 0 unless `kind` is LIMITED */
+    bool is_like_reader; /* FOREIGN: the key begins with NAME/shared-, so it blocks no reader */
 };
 
 enum tn__durable_verdict { TN_DURABLE_HOLDS, TN_DURABLE_WAITS, TN_DURABLE_REFUSED };
@@ -100,6 +107,10 @@ int64_t tn__durable_lease_in(const char *key, size_t key_bytes);
  * either all earlier keys, or only the nearest ones (a window). */
 struct tn__durable_decision tn__durable_decide(const struct tn__durable_mode *queue,
                                                size_t position);
+
+/* The position of the first holder at or after `from`, or `count` if there is none. A foreign key
+ * is no holder. `queue` has all keys. */
+size_t tn__durable_next_holder(const struct tn__durable_mode *queue, size_t count, size_t from);
 
 /* The number of keys in a client's first window. */
 size_t tn__durable_window(struct tn__durable_mode mode);

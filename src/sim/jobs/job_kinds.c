@@ -133,7 +133,7 @@ static void try_upgrade(const struct kinds_trial *trial)
     struct tn__job *other = toss(trial) ? trial->first : trial->second;
     inner.outer = other == trial->first ? trial->second : trial->first;
     if (toss(trial)) {
-        holder.mode = (struct tn__durable_mode){TN_DURABLE_LIMITED, 2};
+        holder.mode = (struct tn__durable_mode){.kind = TN_DURABLE_LIMITED, .limit = 2};
     }
     for (struct tn__job *job = trial->first; job <= trial->second; job++) {
         tn__job_start(job, &holder);

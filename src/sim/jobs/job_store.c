@@ -143,6 +143,9 @@ static void send_about_keys(const struct tn__job_request *request)
         break;
     case TN_LOCK_OP_READ_QUEUE:
         created.create_revision = (int64_t)client->token;
+        if (request->action.skips_readers) { /* the jobs make no key after those of the readers */
+            queue.range_end = tn__span_of(TN_JOBS_LOCK TN_DURABLE_SHARED);
+        }
         read.request_range = &queue;
         send_only(request, &(struct tn__etcd_txn_request){{&created, 1}, {&read, 1}, {NULL, 0}});
         break;

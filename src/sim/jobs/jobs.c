@@ -14,10 +14,10 @@ tn_time tn__jobs_pick_short_wait(struct tn__jobs *jobs)
 
 static struct tn__job_plan pick_plan(struct tn__jobs *jobs, tn_time lease_ns)
 {
-    static const struct tn__durable_mode modes[] = {{TN_DURABLE_WRITER, 0},
-                                                    {TN_DURABLE_WRITER, 0},
-                                                    {TN_DURABLE_READER, 0},
-                                                    {TN_DURABLE_LIMITED, 2}};
+    static const struct tn__durable_mode modes[] = {{.kind = TN_DURABLE_WRITER},
+                                                    {.kind = TN_DURABLE_WRITER},
+                                                    {.kind = TN_DURABLE_READER},
+                                                    {.kind = TN_DURABLE_LIMITED, .limit = 2}};
     const tn_time waits[] = {TN_LOCK_ONCE, tn__jobs_pick_short_wait(jobs), 2 * lease_ns,
                              TN_TIME_NEVER, TN_TIME_NEVER};
     const tn_time ttls[] = {0, 0, lease_ns / 4 * 3, 2 * lease_ns};

@@ -97,6 +97,24 @@ def readers_and_a_writer(server):
     end(late)
 
 
+def readers_and_other_keys(server):
+    """A reader reads the keys before those of the readers, and the keys after them."""
+    for name, keys in (("before", ["shared"]), ("after", ["shared."]), ("both", ["z", "a", "zz"])):
+        for key in keys:
+            server.run("put", f"{name}/{key}", "x")
+        err = server.attempt(name, READER)[2]
+        server.check(f"a_reader_waits_for_the_nearest_other_key: {name}",
+                     f'"{name}/{keys[-1]}"' in err, err)
+    server.run("put", "among/shared-data", "x")
+    reader = server.join("among", READER, "reader")
+    server.check("a_key_among_the_readers_blocks_no_reader",
+                 first_line(reader) and "reader" in server.queue("among")[0], server.queue("among"))
+    status, out, err = server.run("unlock", "--durable", "--force", "among")
+    server.check("force_finds_that_reader", status == 0 and "each holder" in out, out + err)
+    end(reader)
+    server.check("that_key_blocks_a_writer", "shared-data" in server.attempt("among", WRITER)[2])
+
+
 def limit(server):
     one, two, three, four = (server.join("few", TWO, label) for label in "1234")
     server.check("two_of_four_hold", first_line(one) and first_line(two)
@@ -323,7 +341,7 @@ def main():
     else:
         servers.append(start_etcd())
     for server in servers:
-        for part in (readers_and_a_writer, limit, excludes_etcdctl, unlocks):
+        for part in (readers_and_a_writer, readers_and_other_keys, limit, excludes_etcdctl, unlocks):
             part(server)
     with_authentication(servers[0])
     very_many_keys()

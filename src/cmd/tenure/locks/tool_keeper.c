@@ -19,8 +19,9 @@ struct tn__durable_mode tn__durable_mode_of(const struct tn__flags *options)
 {
     if (options->values[tn__flags_find(options, "limit")].source == TN_FROM_FLAG) {
         uint64_t limit = tn__flag_number(options, "limit");
-        return (struct tn__durable_mode){TN_DURABLE_LIMITED,
-                                         limit > TN_DURABLE_LIMIT_MAX ? 0 : (uint32_t)limit};
+        return (struct tn__durable_mode){.kind = TN_DURABLE_LIMITED,
+                                         .limit =
+                                             limit > TN_DURABLE_LIMIT_MAX ? 0 : (uint32_t)limit};
     }
     return (struct tn__durable_mode){
         .kind = tn__flag_switch(options, "shared") ? TN_DURABLE_READER : TN_DURABLE_WRITER};

@@ -52,7 +52,8 @@ static int dismiss_holders(struct tn__tool *tool, const struct tn__key_queue *qu
                              tool->name);
     }
     const json_t *first = json_array_get(queue->pairs, 0);
-    if (queue->modes[0].kind == TN_DURABLE_FOREIGN) {
+    size_t holder = tn__durable_next_holder(queue->modes, queue->count, 0);
+    if (holder == queue->count) {
         struct tn__json_bytes key = tn__json_decode(first, "key");
         int status = tn__tool_fail(
             tool, TN_CMD_FAILED, "not_a_lock",
@@ -63,14 +64,14 @@ static int dismiss_holders(struct tn__tool *tool, const struct tn__key_queue *qu
         free(key.at);
         return status;
     }
-    for (size_t i = 0;
-         i < queue->count && tn__durable_decide(queue->modes, i).verdict == TN_DURABLE_HOLDS; i++) {
+    for (size_t i = holder; i < queue->count;
+         i = tn__durable_next_holder(queue->modes, queue->count, i + 1)) {
         int status = dismiss(tool, queue, i);
         if (status != TN_CMD_DONE) {
             return status;
         }
     }
-    if (queue->modes[0].kind != TN_DURABLE_WRITER) {
+    if (queue->modes[holder].kind != TN_DURABLE_WRITER) {
         return report(tool, "each holder leaves when its command has ended: it can't renew the "
                             "lock any more");
     }

@@ -423,7 +423,7 @@ static void a_key_that_blocks_a_lock_is_named(void **state)
         assert_warnings(has_lease ? "the key 'n/k' is no lock of this name, but blocks 'n' as*|"
                                   : "the key 'n/k' is no lock, but blocks 'n' as*|");
     }
-    KEEPER("a", DURABLE, .mode = {TN_DURABLE_LIMITED, 3});
+    KEEPER("a", DURABLE, .mode = {.kind = TN_DURABLE_LIMITED, .limit = 3});
     serve_key(QUEUE_OF("{'key':'<n/shared-1>','lease':'1'}"));
     SERVE("a POST /v3/lease/revoke *", "200 {}");
     FAILS(TN_KEEPER_ONCE, "limit_differs",

@@ -223,7 +223,7 @@ static void a_reader_widens_its_window_until_it_has_seen_all_earlier_keys(void *
     (void)state;
     START(1, FOREVER, READER);
     put_key();
-    STEP("READ_QUEUE@0 keys=0 rev=6", OK, .queue = queue_of("wrrwr"));
+    STEP("READ_QUEUE@0 keys=0 rev=6 no-readers", OK, .queue = queue_of("wrrwr"));
     STEP("OPEN_WATCH@0 stream", OK);
     LINE("SLEEP listens", DELETED);
     STEP("READ_QUEUE@0 keys=1 rev=4 closes", OK, .queue = queue_of("r"));
@@ -236,7 +236,7 @@ static void a_reader_widens_its_window_until_it_has_seen_all_earlier_keys(void *
 
     START(1, FOREVER, READER);
     put_key();
-    STEP("READ_QUEUE@0 keys=0 rev=6", OK, .queue = queue_of("rr"));
+    STEP("READ_QUEUE@0 keys=0 rev=6 no-readers", OK, .queue = queue_of("rr"));
     EXPECT("CHECK_QUERY@0");
 }
 
@@ -245,7 +245,7 @@ static void another_limit_is_refused(void **state)
     (void)state;
     START(1, FOREVER, READER);
     put_key();
-    STEP("READ_QUEUE@0 keys=0 rev=6", OK, .queue = queue_of("l"));
+    STEP("READ_QUEUE@0 keys=0 rev=6 no-readers", OK, .queue = queue_of("l"));
     STEP("REVOKE@0 lease=1", OK);
     EXPECT("IDLE");
     REASON(OTHER_LIMIT, false);
@@ -259,10 +259,14 @@ static void a_wait_for_an_outer_lock_is_a_deadlock(void **state)
         const char *queue;
         bool is_deadlock;
     } rows[] = {
-        {{TN_DURABLE_WRITER, 0}, "W", true},    {{TN_DURABLE_WRITER, 0}, "Rr", true},
-        {{TN_DURABLE_WRITER, 0}, "ww", false},  {{TN_DURABLE_READER, 0}, "Rw", true},
-        {{TN_DURABLE_READER, 0}, "wR", false},  {{TN_DURABLE_LIMITED, 2}, "Ll", false},
-        {{TN_DURABLE_LIMITED, 2}, "LlL", true}, {{TN_DURABLE_LIMITED, 2}, "lLw", true},
+        {{.kind = TN_DURABLE_WRITER}, "W", true},
+        {{.kind = TN_DURABLE_WRITER}, "Rr", true},
+        {{.kind = TN_DURABLE_WRITER}, "ww", false},
+        {{.kind = TN_DURABLE_READER}, "Rw", true},
+        {{.kind = TN_DURABLE_READER}, "wR", false},
+        {{.kind = TN_DURABLE_LIMITED, .limit = 2}, "Ll", false},
+        {{.kind = TN_DURABLE_LIMITED, .limit = 2}, "LlL", true},
+        {{.kind = TN_DURABLE_LIMITED, .limit = 2}, "lLw", true},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         START(1, FOREVER, DURABLE, .mode = rows[i].mode, .has_durable_outer = true);

@@ -86,7 +86,8 @@ static inline void describe_request(const struct tn__lock_action *action, const 
         tn__text_add(text, " lease=%zu", number_of_lease(action->lease));
     }
     if (operation == TN_LOCK_OP_READ_QUEUE) {
-        tn__text_add(text, " keys=%zu rev=%lld", action->keys_max, (long long)action->revision_max);
+        tn__text_add(text, " keys=%zu rev=%lld%s", action->keys_max,
+                     (long long)action->revision_max, action->skips_readers ? " no-readers" : "");
     }
     tn__text_add(text, "%s%s%s%s%s", action->uses_stream ? " stream" : "",
                  action->yields_to_renewal ? " yields" : "", action->names_lock ? " by-name" : "",

@@ -18,15 +18,20 @@
 #include "common/locks/durable_queue.h"
 
 #define CLIENTS_MAX 5U
-#define TABLE_BITS 21U
+#define TABLE_BITS 22U
 #define STATES_MAX (1U << (TABLE_BITS - 1))
 
-static const struct tn__durable_mode modes[] = {{TN_DURABLE_WRITER, 0},  {TN_DURABLE_READER, 0},
-                                                {TN_DURABLE_LIMITED, 1}, {TN_DURABLE_LIMITED, 2},
-                                                {TN_DURABLE_LIMITED, 3}, {TN_DURABLE_FOREIGN, 0}};
+static const struct tn__durable_mode modes[] = {
+    {.kind = TN_DURABLE_WRITER},
+    {.kind = TN_DURABLE_READER},
+    {.kind = TN_DURABLE_LIMITED, .limit = 1},
+    {.kind = TN_DURABLE_LIMITED, .limit = 2},
+    {.kind = TN_DURABLE_LIMITED, .limit = 3},
+    {.kind = TN_DURABLE_FOREIGN},
+    {.kind = TN_DURABLE_FOREIGN, .is_like_reader = true}};
 #define MODES ((uint8_t)(sizeof(modes) / sizeof(modes[0])))
 
-/* A client that ARRIVES reads all earlier keys. One that is WOKEN reads windows. */
+/* A client that ARRIVES reads all earlier keys that it may not skip. One that is WOKEN reads windows. */
 enum phase { ARRIVES, WOKEN, HOLDS, REFUSED, WATCHES };
 
 struct queue {
@@ -54,11 +59,19 @@ static uint32_t capacity_of(uint8_t mode)
     return is_writer(mode) ? 1 : modes[mode].limit == 0 ? CLIENTS_MAX : modes[mode].limit;
 }
 
+/* A reader neither reads nor waits for the keys that begin with NAME/shared-. */
+static bool may_skip(uint8_t own, uint8_t earlier)
+{
+    return modes[own].kind == TN_DURABLE_READER &&
+           (earlier == own || modes[earlier].is_like_reader);
+}
+
 /* Could this client and all earlier ones hold the lock together? */
 static bool fits(const struct queue *queue, uint32_t position)
 {
     for (uint32_t i = 0; i < position; i++) {
-        if (queue->modes[i] != queue->modes[position]) {
+        if (queue->modes[i] != queue->modes[position] &&
+            !may_skip(queue->modes[position], queue->modes[i])) {
             return false;
         }
     }
@@ -75,12 +88,26 @@ static bool meets_another_limit(const struct queue *queue, uint32_t position)
     return false;
 }
 
+/* The commands that list holders find each client that may hold the lock, and no other key. */
+static void check_next_holder(const struct queue *queue)
+{
+    struct tn__durable_mode keys[CLIENTS_MAX];
+    for (uint32_t i = 0; i < queue->count; i++) {
+        keys[i] = modes[queue->modes[i]];
+    }
+    size_t next = queue->count;
+    for (uint32_t i = queue->count; i-- > 0;) {
+        next = keys[i].kind != TN_DURABLE_FOREIGN && fits(queue, i) ? i : next;
+        assert_int_equal(tn__durable_next_holder(keys, queue->count, i), next);
+    }
+}
+
 static void check(struct search *search, const struct queue *queue)
 {
     uint32_t holders = 0;
     uint8_t held_mode = 0;
     for (uint32_t i = 0; i < queue->count; i++) {
-        if (queue->phases[i] == HOLDS) {
+        if (queue->phases[i] == HOLDS && !modes[queue->modes[i]].is_like_reader) {
             assert_true(holders == 0 || queue->modes[i] == held_mode); /* exclusion */
             held_mode = queue->modes[i];
             holders++;
@@ -90,6 +117,7 @@ static void check(struct search *search, const struct queue *queue)
             assert_false(fits(queue, i)); /* progress: no wake-up is lost */
         }
     }
+    check_next_holder(queue);
     if (holders > search->most_holders[held_mode]) {
         search->most_holders[held_mode] = holders;
     }
@@ -130,6 +158,24 @@ static struct tn__durable_decision decide(const struct queue *queue, uint32_t po
     return decision;
 }
 
+static struct tn__durable_decision read_on_arrival(const struct queue *queue, uint32_t position)
+{
+    struct tn__durable_mode keys[CLIENTS_MAX];
+    uint32_t positions[CLIENTS_MAX] = {0};
+    size_t count = 0;
+    for (uint32_t i = 0; i < position; i++) {
+        if (!may_skip(queue->modes[position], queue->modes[i])) {
+            positions[count] = i;
+            keys[count++] = modes[queue->modes[i]];
+        }
+    }
+    keys[count] = modes[queue->modes[position]];
+    struct tn__durable_decision decision = tn__durable_decide(keys, count);
+    decision.blocker = positions[decision.blocker];
+    decision.horizon = positions[decision.horizon];
+    return decision;
+}
+
 /* `*reads` gets the number of windows. */
 static struct tn__durable_decision read_windows(const struct queue *queue, uint32_t position,
                                                 uint32_t *reads)
@@ -149,7 +195,7 @@ static void read_queue(struct search *search, struct queue queue, uint32_t posit
 {
     uint32_t reads = 0;
     struct tn__durable_decision decision = queue.phases[position] == ARRIVES
-                                               ? decide(&queue, position, 0, position)
+                                               ? read_on_arrival(&queue, position)
                                                : read_windows(&queue, position, &reads);
     assert_int_equal(decision.verdict == TN_DURABLE_REFUSED, meets_another_limit(&queue, position));
     queue.relevant[position] = 0;
@@ -228,7 +274,8 @@ static void all_short_queues_keep_exclusion_limit_order_and_progress(void **stat
     }
     print_message("%u states\n", search.count);
     for (uint8_t mode = 0; mode < MODES; mode++) {
-        assert_int_equal(search.most_holders[mode], capacity_of(mode));
+        assert_int_equal(search.most_holders[mode],
+                         modes[mode].is_like_reader ? 0 : capacity_of(mode));
     }
     test_free(search.seen);
     test_free(search.states);
@@ -242,11 +289,13 @@ static void keys_have_the_layout_that_all_clients_share(void **state)
         int64_t lease;
         struct tn__durable_mode mode;
     } rows[] = {
-        {"a/b/7f", 0x7f, {TN_DURABLE_WRITER, 0}},
-        {"a/b/-7f", -0x7f, {TN_DURABLE_WRITER, 0}},
-        {"a/b/shared-7f", 0x7f, {TN_DURABLE_READER, 0}},
-        {"a/b/limit12-7f", 0x7f, {TN_DURABLE_LIMITED, 12}},
-        {"a/b/limit4294967295--8000000000000000", INT64_MIN, {TN_DURABLE_LIMITED, UINT32_MAX}},
+        {"a/b/7f", 0x7f, {.kind = TN_DURABLE_WRITER}},
+        {"a/b/-7f", -0x7f, {.kind = TN_DURABLE_WRITER}},
+        {"a/b/shared-7f", 0x7f, {.kind = TN_DURABLE_READER}},
+        {"a/b/limit12-7f", 0x7f, {.kind = TN_DURABLE_LIMITED, .limit = 12}},
+        {"a/b/limit4294967295--8000000000000000",
+         INT64_MIN,
+         {.kind = TN_DURABLE_LIMITED, .limit = UINT32_MAX}},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         char suffix[TN_DURABLE_SUFFIX_BYTES];
@@ -264,14 +313,16 @@ static void keys_have_the_layout_that_all_clients_share(void **state)
 static void all_other_keys_are_foreign(void **state)
 {
     (void)state;
-    static const char *const keys[] = {
-        "a",         "a/",          "a/config",     "a/b/7f",
-        "a/7e",      "a/07f",       "a/7F",         "a/7f/",
-        "a/shared-", "a/shared-7e", "a/limit-7f",   "a/limit0-7f",
-        "a/limit2",  "a/secret-7f", "a/limit02-7f", "a/limit4294967297-7f"};
+    static const char *const keys[] = {"a",           "a/",           "a/config",
+                                       "a/b/7f",      "a/7e",         "a/07f",
+                                       "a/7F",        "a/7f/",        "a/shared",
+                                       "a/shared.",   "a/shared-",    "a/shared-7e",
+                                       "a/limit-7f",  "a/limit0-7f",  "a/limit2",
+                                       "a/secret-7f", "a/limit02-7f", "a/limit4294967297-7f"};
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
-        assert_int_equal(tn__durable_parse(keys[i], strlen(keys[i]), 1, 0x7f).kind,
-                         TN_DURABLE_FOREIGN);
+        struct tn__durable_mode mode = tn__durable_parse(keys[i], strlen(keys[i]), 1, 0x7f);
+        assert_int_equal(mode.kind, TN_DURABLE_FOREIGN);
+        assert_int_equal(mode.is_like_reader, strncmp(keys[i], "a/shared-", 9) == 0);
     }
     assert_int_equal(tn__durable_parse("a/0", 3, 1, 0).kind, TN_DURABLE_FOREIGN);
     assert_int_equal(tn__durable_name_bytes("7f", 2), 0);

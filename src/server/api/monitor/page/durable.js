@@ -24,9 +24,10 @@ function modeOf({key, lease}, name) {
 /** @type {(queue: Bid[], position: number) => boolean} */
 function holdsLock(queue, position) {
     const mode = queue[position].mode;
-    const most = mode === "shared" ? Infinity
-        : mode.startsWith("limit") ? Number(mode.slice(5)) : 1;
-    return position < most && queue.slice(0, position).every(bid => bid.mode === mode);
+    const most = mode.startsWith("limit") ? Number(mode.slice(5)) : 1;
+    const earlier = queue.slice(0, position), readers = `${lockNameOf(queue[position].key)}/shared-`;
+    return mode === "shared" ? earlier.every(bid => bid.key.startsWith(readers))
+        : position < most && earlier.every(bid => bid.mode === mode);
 }
 
 /** @param {Bid} bid */
