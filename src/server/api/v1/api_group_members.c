@@ -80,8 +80,7 @@ void tn__api_group_members(struct tn__api_call *call)
         return;
     }
     if (is_behind) {
-        tn__api_fail(call->connection, TN_API_ERROR_BUSY, NULL,
-                     "this member still reads who has which group: try again");
+        tn__api_fail(call->connection, TN_API_ERROR_BUSY, NULL, TN_API_GROUPS_UNREAD);
         return;
     }
     limit = limit < TN_API_PAGE_MAX ? limit : TN_API_PAGE_MAX;

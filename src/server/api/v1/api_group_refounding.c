@@ -28,8 +28,7 @@ static bool find_status(struct tn__api_call *call, struct tn__refounding_status 
                          : "this group belongs to tenure. For the key-value store, see "
                            "tenure recover and tenure restore");
     } else if (error == TN_ERROR_BUSY) {
-        tn__api_fail(call->connection, TN_API_ERROR_BUSY, NULL,
-                     "this member still reads who has which group: try again");
+        tn__api_fail(call->connection, TN_API_ERROR_BUSY, NULL, TN_API_GROUPS_UNREAD);
     } else if (error != TN_OK) {
         tn__api_fail(call->connection, TN_API_ERROR_NOT_FOUND, NULL,
                      "group %u is not founded: see tenure groups", (unsigned)id);

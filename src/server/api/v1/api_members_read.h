@@ -13,6 +13,10 @@
 
 #include "server/api/port/api.h"
 
+/* The text of the error `busy` while the member lags behind in the cluster log. */
+#define TN_API_GROUPS_UNREAD                                                                       \
+    "this member is still loading the member lists of the groups: try again"
+
 /* True: the read has ended, and call->doubt has its outcome. False: the route must return. */
 bool tn__api_read_members(struct tn__api_call *call);
 
