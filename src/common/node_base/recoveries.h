@@ -8,13 +8,6 @@
 /* Each of them adds this to the version, to exceed any that a lost member may have seen decided. */
 #define TN_RECOVERY_VERSIONS 1024U
 
-/* The cluster's generation: 0 for a founded cluster, and 1 for a restored one. Each recovery adds
- * at least 1. */
-static inline uint32_t tn__roster_generation(const struct tn__roster *roster)
-{
-    return roster->founded / TN_RECOVERY_VERSIONS;
-}
-
 /* The first revision with 15 digits. Lua writes numbers with only 14. */
 #define TN_LONG_REVISION_MIN 100000000000000LL
 

@@ -225,7 +225,6 @@ static void fail_write(struct tn__stream *stream, int status)
 
 static void note_sent(struct tn__stream *stream, size_t length)
 {
-    stream->net->bytes_out += length;
     stream->sent_bytes += length;
     tn__send_queue_remove(&stream->wire, length);
 }
@@ -293,7 +292,6 @@ static void send_wire(struct tn__stream *stream)
     uv_buf_t pieces[WRITE_PIECES_MAX];
     uint32_t count = peek_wire(stream, pieces);
     int taken = uv_try_write((uv_stream_t *)&stream->tcp, pieces, count);
-    stream->net->writes_count += 1;
     if (taken < 0 && taken != UV_EAGAIN) {
         fail_write(stream, taken);
         return;
@@ -533,8 +531,6 @@ static void on_read(uv_stream_t *handle, ssize_t length, const uv_buf_t *buffer)
                                         : uv_strerror((int)length));
         return;
     }
-    stream->net->bytes_in += (uint64_t)length;
-    stream->net->reads_count += 1;
     if (stream->lingering) {
         return;
     }

@@ -58,10 +58,6 @@ struct tn__net {
     uv_loop_t *loop;
     struct tn__ports *ports;    /* while a node opens: keeps the sockets of listeners; else NULL */
     int (*on_listen)(int file); /* gets each listening socket; fails for memory only. May be NULL */
-    uint64_t bytes_in;
-    uint64_t bytes_out;
-    uint64_t reads_count;
-    uint64_t writes_count;
     uint32_t streams_count; /* not yet gone, the closing ones included */
     uint8_t input[TN_NET_INPUT_BYTES];
     uint8_t plain[TN_NET_PLAIN_BYTES];

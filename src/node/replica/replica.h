@@ -332,7 +332,6 @@ struct tn__replica_group {
     bool is_ended;     /* G12.refused: its key was ended for a refounding */
     bool is_stretched; /* Q6: by the last notice of its lease */
     bool is_disputed;  /* G7: the last comparison of settings holds up changes of members */
-    bool is_unsettled; /* at the last poll, a change was under way or the quorum was lost */
     struct tn__reported_group reported; /* its state in this member's last group report */
     uint64_t due_in;                    /* the last poll of the members that is to visit it */
     const char *founders;               /* of the options, until the group is known to be founded */

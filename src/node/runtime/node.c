@@ -85,13 +85,6 @@ static void *run_loop(void *argument)
     return NULL;
 }
 
-static int start_thread(struct tn_node *node)
-{
-    int error = tn__thread_start(&node->thread, run_loop, node);
-    node->thread_running = error == 0;
-    return error;
-}
-
 /* ---- Open ------------------------------------------------------------------------------- */
 
 static int open_machine(struct tn_node *node, char *why, size_t why_size)
@@ -461,7 +454,7 @@ static int open_node(struct tn_node **node, const struct tn_node_options *option
     error = error == 0 ? open_rest(made, why, why_size) : error;
     if (error == 0) {
         made->net->ports = NULL; /* they are the calling thread's */
-        error = start_thread(made);
+        error = tn__thread_start(&made->thread, run_loop, made);
     }
     if (error != 0) {
         discard(made);

@@ -324,7 +324,6 @@ struct tn_node {
     struct tn__node_config config;
     uv_loop_t loop;
     bool loop_open;
-    bool thread_running;
     pthread_t thread;
     _Atomic bool stop_wanted; /* [any] */
     struct tn__node_stop stop;

@@ -211,7 +211,6 @@ static void config_of_row(const struct tn__lease_row *row, struct tn__explore_le
         .features = row->features,
         .guide = (uint8_t)row->guide,
         .seconds = seconds_of(row->name),
-        .table_row = row->weaknesses == 0 && row->trace_states == 0 && !unfinished,
         .violates = row->weaknesses == 0 && row->trace_states != 0,
         .setting = row->weaknesses != 0 || unfinished,
     };

@@ -71,11 +71,10 @@ struct tn__explore_lease_config {
     /* J: the number of a ballot that was active before version 1, and below its ceiling. Then the
      * versions begin with 2, as they have a predecessor. [0: they begin with 1] */
     uint8_t former_ballot;
-    uint8_t stride;    /* FENCED: ballots that a raised ceiling covers beyond the asked one */
-    uint8_t table_row; /* it is one of the rows that must exhaust */
-    uint8_t setting;   /* where mutants run: not among those that must exhaust */
-    uint8_t violates;  /* it shows a bound to be tight: a violation is the right verdict */
-    uint8_t seconds;   /* about how long it takes on one core, reduced; 255: longer */
+    uint8_t stride;   /* FENCED: ballots that a raised ceiling covers beyond the asked one */
+    uint8_t setting;  /* where mutants run: not among those that must exhaust */
+    uint8_t violates; /* it shows a bound to be tight: a violation is the right verdict */
+    uint8_t seconds;  /* about how long it takes on one core, reduced; 255: longer */
 };
 
 /* The configurations by index; false past the last one. */

@@ -147,12 +147,7 @@ static void take_steps(struct tn__replica *replica, const struct tn__seen *seen)
         const struct tn__seen_group *group = &seen->groups[i];
         struct tn__replica_group *here = tn__replica_here(replica, group->placement.key);
         const struct tn__step step = take_step(replica, seen, group, here);
-        if (here == NULL) {
-            continue;
-        }
-        here->is_unsettled = group->placement.version != 0 ? step.kind != TN_STEP_DONE
-                                                           : step.why.kind == TN_OBSTACLE_NO_QUORUM;
-        if (step.kind != TN_STEP_DONE) {
+        if (here != NULL && step.kind != TN_STEP_DONE) {
             tn__replica_look_at_group(here, TN_TIME_NEVER);
         }
     }
