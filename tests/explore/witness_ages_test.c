@@ -61,8 +61,8 @@ static uint64_t ask_witness(struct cluster *cluster, uint32_t member, enum tn__n
     const struct tn__note answer = tn__note_of(&reply);
     uint64_t value = answer.count > 0 ? tn__note_item(&answer, 0).value : 0;
     cluster->renewed_at[member] = (uint8_t)witness.held_at;
-    tn__note_drop(&note, &memory);
-    tn__note_drop(&reply, &memory);
+    tn__buffer_free(&note, &memory);
+    tn__buffer_free(&reply, &memory);
     return value;
 }
 

@@ -22,3 +22,9 @@ bool tn__buffer_make_room(struct tn__buffer *buffer, const struct tn__memory *me
     buffer->capacity = capacity;
     return true;
 }
+
+void tn__buffer_free(struct tn__buffer *buffer, const struct tn__memory *memory)
+{
+    tn__memory_free(memory, buffer->bytes);
+    *buffer = (struct tn__buffer){0};
+}

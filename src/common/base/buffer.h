@@ -13,6 +13,14 @@ struct tn__memory {
     void *(*allocate)(void *context, void *block, size_t bytes);
 };
 
+/* `block` may be NULL. */
+static inline void tn__memory_free(const struct tn__memory *memory, void *block)
+{
+    if (block != NULL) {
+        (void)memory->allocate(memory->context, block, 0);
+    }
+}
+
 /* Bytes that grow by doubling. The owner checks the bound before it adds some. */
 struct tn__buffer {
     uint8_t *bytes;
@@ -22,5 +30,8 @@ struct tn__buffer {
 
 /* Make room for `bytes` more behind the length. Returns false if there is no memory for them. */
 bool tn__buffer_make_room(struct tn__buffer *buffer, const struct tn__memory *memory, size_t bytes);
+
+/* Free the buffer's memory and leave it empty. */
+void tn__buffer_free(struct tn__buffer *buffer, const struct tn__memory *memory);
 
 #endif

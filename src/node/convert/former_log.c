@@ -242,9 +242,7 @@ static int convert_file(const struct segment_pass *pass, tn__file from, tn__file
         }
         offset += length;
     }
-    if (bytes != NULL) {
-        (void)log->memory->allocate(log->memory->context, bytes, 0);
-    }
+    tn__memory_free(log->memory, bytes);
     return error;
 }
 

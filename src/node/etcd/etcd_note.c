@@ -90,11 +90,3 @@ struct tn__note tn__note_of(const struct tn__buffer *written)
     tn_assert(is_note);
     return note;
 }
-
-void tn__note_drop(struct tn__buffer *note, const struct tn__memory *memory)
-{
-    if (note->bytes != NULL) {
-        (void)memory->allocate(memory->context, note->bytes, 0);
-    }
-    *note = (struct tn__buffer){0};
-}

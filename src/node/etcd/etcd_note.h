@@ -92,7 +92,4 @@ void tn__note_set_value(struct tn__buffer *note, uint32_t at, uint64_t value);
 /* Decode a message that this member has encoded, and that is therefore valid. */
 struct tn__note tn__note_of(const struct tn__buffer *written);
 
-/* Free the buffer's memory and leave it empty. */
-void tn__note_drop(struct tn__buffer *note, const struct tn__memory *memory);
-
 #endif

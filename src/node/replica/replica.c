@@ -167,7 +167,7 @@ void tn__replica_free(struct tn__replica *replica)
             /* Calls would be lost: the world has removed the groups that take some. */
             tn_assert(replica->groups[replica->order[i]].proposals == NULL);
         }
-        tn__group_table_free(replica->members.placements, replica->frames.options.memory);
+        tn__memory_free(replica->frames.options.memory, replica->members.placements);
         tn__cluster_log_free(&replica->members.cluster_log);
         tn__health_free(&replica->health, replica->frames.options.memory);
         tn__frames_free(&replica->frames);

@@ -292,14 +292,6 @@ static int walk_bucket(struct bolt_walk *walk, struct bolt_extent value)
     return walk_leaf(walk, &node);
 }
 
-static void free_walked(const struct bolt_walk *walk, const struct tn__buffer *buffer)
-{
-    const struct tn__memory *memory = walk->reader->memory;
-    if (buffer->bytes != NULL) {
-        (void)memory->allocate(memory->context, buffer->bytes, 0);
-    }
-}
-
 int tn__bolt_walk(const struct tn__bolt_reader *reader, const char *bucket,
                   const struct tn__bolt_visitor *visitor)
 {
@@ -314,10 +306,10 @@ int tn__bolt_walk(const struct tn__bolt_reader *reader, const char *bucket,
         tn__text_add(reader->why, "it has no bucket \"%s\", so it is no database of etcd", bucket);
         error = TN_ERROR_DAMAGED;
     }
-    free_walked(&walk, &walk.key);
-    free_walked(&walk, &walk.rest);
+    tn__memory_free(reader->memory, walk.key.bytes);
+    tn__memory_free(reader->memory, walk.rest.bytes);
     for (uint32_t i = 0; i < TN_BOLT_LEVELS_MAX; i++) {
-        free_walked(&walk, &walk.fronts[i]);
+        tn__memory_free(reader->memory, walk.fronts[i].bytes);
     }
     return error;
 }

@@ -227,19 +227,11 @@ struct tn__bolt_layout tn__bolt_finish(struct tn__bolt_writer *writer)
     return (struct tn__bolt_layout){.root = root, .pages = writer->next_page};
 }
 
-static void free_written(const struct tn__bolt_writer *writer, struct tn__buffer *buffer)
-{
-    if (buffer->bytes != NULL) {
-        (void)writer->memory->allocate(writer->memory->context, buffer->bytes, 0);
-    }
-    *buffer = (struct tn__buffer){0};
-}
-
 void tn__bolt_free(struct tn__bolt_writer *writer)
 {
-    free_written(writer, &writer->out);
-    free_written(writer, &writer->buckets.entries);
+    tn__buffer_free(&writer->out, writer->memory);
+    tn__buffer_free(&writer->buckets.entries, writer->memory);
     for (uint32_t i = 0; i < TN_BOLT_LEVELS_MAX; i++) {
-        free_written(writer, &writer->levels[i].entries);
+        tn__buffer_free(&writer->levels[i].entries, writer->memory);
     }
 }

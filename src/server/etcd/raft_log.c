@@ -441,13 +441,6 @@ static int find_raft_members(struct raft_reader *reader)
 
 /* ---- The whole log --------------------------------------------------------------------------- */
 
-static void free_for_raft(const struct tn__memory *memory, void *block)
-{
-    if (block != NULL) {
-        (void)memory->allocate(memory->context, block, 0);
-    }
-}
-
 int tn__raft_log_read(const struct tn__raft_files *files, uint64_t above,
                       const struct tn__memory *memory, struct tn__raft_log *log,
                       struct tn__text *why)
@@ -466,9 +459,9 @@ int tn__raft_log_read(const struct tn__raft_files *files, uint64_t above,
     error = error == TN_OK ? find_raft_members(&reader) : error;
     log->runs = (void *)reader.runs.bytes;
     log->runs_count = reader.runs.length / sizeof(*log->runs);
-    free_for_raft(memory, reader.window.bytes);
-    free_for_raft(memory, reader.kept.bytes);
-    free_for_raft(memory, reader.kept_bytes.bytes);
+    tn__memory_free(memory, reader.window.bytes);
+    tn__memory_free(memory, reader.kept.bytes);
+    tn__memory_free(memory, reader.kept_bytes.bytes);
     if (error != TN_OK) {
         tn__raft_log_free(log, memory);
     }
@@ -477,7 +470,7 @@ int tn__raft_log_read(const struct tn__raft_files *files, uint64_t above,
 
 void tn__raft_log_free(struct tn__raft_log *log, const struct tn__memory *memory)
 {
-    free_for_raft(memory, log->runs);
+    tn__memory_free(memory, log->runs);
     log->runs = NULL;
     log->runs_count = 0;
 }

@@ -375,9 +375,7 @@ static int execute_command(void *data, const struct tn_execution *execution)
         memcpy(to->bytes.bytes + to->bytes.length, result.bytes, result.length);
         to->bytes.length += result.length;
     }
-    if (result.bytes != NULL) {
-        (void)kv->host.memory->allocate(kv->host.memory->context, result.bytes, 0);
-    }
+    tn__memory_free(kv->host.memory, result.bytes);
     if (changed) {
         kv->host.changed(kv->host.context);
     }

@@ -91,10 +91,7 @@ static uint8_t *owned_auth_memory(const void *at)
 
 static void free_bytes(const struct tn__kv_auth *auth)
 {
-    const struct tn__memory *memory = auth->arena.memory;
-    if (auth->bytes.at != NULL) {
-        (void)memory->allocate(memory->context, owned_auth_memory(auth->bytes.at), 0);
-    }
+    tn__memory_free(auth->arena.memory, owned_auth_memory(auth->bytes.at));
 }
 
 void tn__kv_auth_clear(struct tn__kv_auth *auth)

@@ -310,9 +310,7 @@ void tn__kv_copy_end(struct tn__kv *kv, struct tn__kv_copy *copy)
     tn__kv_unpin(copy->store, &copy->pin);
     host->unlock(host->context);
     (void)host->memory->allocate(host->memory->context, copy->part.bytes, 0);
-    if (copy->key.bytes != NULL) {
-        (void)host->memory->allocate(host->memory->context, copy->key.bytes, 0);
-    }
+    tn__memory_free(host->memory, copy->key.bytes);
     (void)host->memory->allocate(host->memory->context, copy, 0);
 }
 
@@ -610,9 +608,7 @@ int tn__kv_load(struct tn__kv *kv, const struct tn__kv_source *from)
     };
     loader.store->drift_ppm = host->drift_ppm;
     int error = load_all(&loader);
-    if (loader.bytes.bytes != NULL) {
-        (void)host->memory->allocate(host->memory->context, loader.bytes.bytes, 0);
-    }
+    tn__memory_free(host->memory, loader.bytes.bytes);
     if (error != TN_OK) {
         tn__kv_store_free(loader.store);
         return error;

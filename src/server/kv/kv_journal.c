@@ -125,9 +125,7 @@ void tn__kv_journal_clear(struct tn__kv_journal *journal)
     while (journal->blocks_count > 0) {
         free_first_block(journal);
     }
-    if (journal->blocks != NULL) {
-        (void)journal->memory->allocate(journal->memory->context, journal->blocks, 0);
-    }
+    tn__memory_free(journal->memory, journal->blocks);
     *journal = (struct tn__kv_journal){.memory = journal->memory};
 }
 

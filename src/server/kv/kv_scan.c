@@ -70,12 +70,8 @@ static void begin_scan(struct tn__kv_scan *scan, struct tn__kv_store *store,
 static void end_scan(struct tn__kv_scan *scan)
 {
     const struct tn__memory *memory = scan->store->memory;
-    if (scan->found != NULL) {
-        (void)memory->allocate(memory->context, scan->found, 0);
-    }
-    if (scan->next.bytes != NULL) {
-        (void)memory->allocate(memory->context, scan->next.bytes, 0);
-    }
+    tn__memory_free(memory, scan->found);
+    tn__memory_free(memory, scan->next.bytes);
 }
 
 /* ---- The order ------------------------------------------------------------------------------- */

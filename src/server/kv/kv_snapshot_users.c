@@ -239,12 +239,8 @@ int tn__kv_snapshot_users(struct tn__kv_auth *auth, const struct tn__bolt_reader
     error = error == TN_OK ? tn__bolt_walk(file, TN_BUCKET_USERS, &users) : error;
     error = error == TN_OK ? take_gathered(&gathering, auth, secret) : error;
     tn__arena_clear(&gathering.arena);
-    if (gathering.users.bytes != NULL) {
-        (void)memory->allocate(memory->context, gathering.users.bytes, 0);
-    }
-    if (gathering.roles.bytes != NULL) {
-        (void)memory->allocate(memory->context, gathering.roles.bytes, 0);
-    }
+    tn__memory_free(memory, gathering.users.bytes);
+    tn__memory_free(memory, gathering.roles.bytes);
     return error;
 }
 

@@ -468,8 +468,6 @@ void tn__kv_snapshot_end(struct tn__kv_snapshot *snapshot)
     host->unlock(host->context);
     tn__bolt_free(&snapshot->writer);
     tn__kv_auth_clear(&snapshot->auth);
-    if (snapshot->next_key.bytes != NULL) {
-        (void)host->memory->allocate(host->memory->context, snapshot->next_key.bytes, 0);
-    }
+    tn__memory_free(host->memory, snapshot->next_key.bytes);
     (void)host->memory->allocate(host->memory->context, snapshot, 0);
 }

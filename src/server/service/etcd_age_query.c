@@ -197,7 +197,7 @@ static bool answer_age_query(struct tn__service *service, tn_node_id from,
                      (struct tn__note_item){lease, reported_age(service, lease)});
     }
     tn__etcd_send_note(service, from, &ages);
-    tn__note_drop(&ages, service->options.memory);
+    tn__buffer_free(&ages, service->options.memory);
     return true;
 }
 
@@ -221,7 +221,7 @@ void tn__etcd_handle_age_query(struct tn__service *service, tn_node_id from,
 static void enter_age_query_state(struct tn__service *service, enum tn__age_query_state state)
 {
     struct tn__etcd_age_query *query = &service->renewals.survey;
-    tn__note_drop(&query->page, service->options.memory);
+    tn__buffer_free(&query->page, service->options.memory);
     query->state = state;
     query->again_at = query->begun_at = service->now;
     query->slot = service->renewals.status.committed; /* Y5 */
@@ -245,7 +245,7 @@ static void finish_age_query(struct tn__service *service)
         query->outage_at = TN_TIME_NEVER;
     }
     query->voters = service->renewals.status.voters;
-    tn__stored_ages_drop(&service->renewals.stored_ages, service->options.heap);
+    tn__buffer_free(&service->renewals.stored_ages, service->options.heap);
     tn__etcd_member_has_ages(service);
 }
 
@@ -368,7 +368,7 @@ static void on_caught_up(struct tn__etcd_ask *ask, enum tn__etcd_error error)
         }
         tn__etcd_unlock(service);
     }
-    tn__note_drop(&early, service->options.memory);
+    tn__buffer_free(&early, service->options.memory);
 }
 
 void tn__etcd_age_query_init(struct tn__service *service)
@@ -422,7 +422,7 @@ static void end_page(struct tn__service *service)
         tn__kv_set_age(service->kv, result.lease, query->gives_up ? 0 : result.value);
         query->last_lease = result.lease;
     }
-    tn__note_drop(&query->page, service->options.memory);
+    tn__buffer_free(&query->page, service->options.memory);
     query->again_at = service->now + PAGE_PAUSE_NS;
     if (tn__kv_lease_after(service->kv, query->last_lease) == 0) {
         finish_age_query(service);
@@ -449,7 +449,7 @@ static bool fall_back_on_stored_ages(struct tn__service *service)
     }
     query->sources = sources;
     query->again_at = service->now + PAGE_PAUSE_NS;
-    tn__note_drop(&query->page, service->options.memory);
+    tn__buffer_free(&query->page, service->options.memory);
     return true;
 }
 

@@ -490,8 +490,8 @@ bool tn__etcd_read(struct tn__etcd_ask *ask)
 void tn__etcd_ask_clear(struct tn__etcd_ask *ask)
 {
     tn_assert(ask->state == TN_ETCD_ASK_IDLE);
-    tn__etcd_free(ask->service->options.memory, ask->command.bytes);
-    tn__etcd_free(ask->service->options.heap, ask->result.bytes.bytes);
+    tn__memory_free(ask->service->options.memory, ask->command.bytes);
+    tn__memory_free(ask->service->options.heap, ask->result.bytes.bytes);
     if (ask->result.reading != NULL) {
         tn__etcd_lock(ask->service);
         tn__kv_reading_end(ask->result.reading);

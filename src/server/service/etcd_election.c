@@ -248,7 +248,7 @@ static void free_ask(struct tn__etcd_ask *ask, enum tn__etcd_error error)
 {
     (void)error; /* the key ends with its lease */
     tn__etcd_ask_clear(ask);
-    tn__etcd_free(ask->service->options.heap, ask);
+    tn__memory_free(ask->service->options.heap, ask);
 }
 
 /* The command comes from this member, so it also works when the client has lost its rights. */
@@ -324,7 +324,7 @@ static void end_bid(struct tn__etcd_call *call)
     if (!bid->is_over) {
         withdraw_bid(call);
     }
-    tn__etcd_free(call->service->options.heap, bid->before.bytes);
+    tn__memory_free(call->service->options.heap, bid->before.bytes);
 }
 
 static const struct tn__etcd_family bid_family = {

@@ -93,7 +93,7 @@ static void check_quorum(struct tn__service *service)
         struct tn__buffer hold = {0};
         tn__note_begin(&hold, service->options.memory, TN_NOTE_HOLD, expiry->check, 0);
         tn__etcd_send_to_voters(service, expiry->check_held, &hold);
-        tn__note_drop(&hold, service->options.memory);
+        tn__buffer_free(&hold, service->options.memory);
     }
 }
 

@@ -35,13 +35,6 @@ static inline bool tn__etcd_leads(const struct tn__service *service)
     return tn__etcd_view(service).standing.version != 0;
 }
 
-static inline void tn__etcd_free(const struct tn__memory *memory, void *block)
-{
-    if (block != NULL) {
-        memory->allocate(memory->context, block, 0);
-    }
-}
-
 /* ---- etcd_store.c ---------------------------------------------------------------------------- */
 
 /*

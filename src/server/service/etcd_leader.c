@@ -277,7 +277,7 @@ static void end_observing(struct tn__etcd_call *call)
     drop_observed(observation);
     tn__etcd_unfollow(call->service, &observation->follower);
     tn__etcd_unlock(call->service);
-    tn__etcd_free(call->service->options.heap, observation->key.bytes);
+    tn__memory_free(call->service->options.heap, observation->key.bytes);
 }
 
 static const struct tn__etcd_family observation_family = {

@@ -125,7 +125,7 @@ static void gather_wishes(struct tn__service *service)
             tn__note_add(&line->request, service->options.memory, tn__note_item(&abandoned, i));
         }
         if (count + abandoned.count <= TN_NOTE_ITEMS_MAX) {
-            tn__note_drop(&line->abandoned, service->options.memory);
+            tn__buffer_free(&line->abandoned, service->options.memory);
         }
     }
 }
@@ -221,7 +221,7 @@ static void end_request(struct tn__service *service, const struct tn__note *answ
     tn__kv_status(service->kv, &status);
     tn__etcd_unlock(service);
     if (answer == NULL) {
-        tn__note_drop(&line->abandoned, service->options.memory);
+        tn__buffer_free(&line->abandoned, service->options.memory);
     } else if (service->now - line->gathered_at > TN_ETCD_LONG_WAIT_NS) {
         take_queued_messages(service);
     }
@@ -243,7 +243,7 @@ static void end_request(struct tn__service *service, const struct tn__note *answ
             has_news = has_news || !waits;
         }
     }
-    tn__note_drop(&line->request, service->options.memory);
+    tn__buffer_free(&line->request, service->options.memory);
     line->again_at =
         has_queued_wishes(line) ? service->now + tn__etcd_again_ns(service) : TN_TIME_NEVER;
     if (has_news || line->has_newcomer) {

@@ -20,12 +20,12 @@ void tn__etcd_renewals_end(struct tn__service *service)
 {
     struct tn__etcd_renewals *renewals = &service->renewals;
     tn__etcd_drop_rounds(service);
-    tn__note_drop(&renewals->line.request, service->options.memory);
-    tn__note_drop(&renewals->line.abandoned, service->options.memory);
-    tn__note_drop(&renewals->survey.page, service->options.memory);
-    tn__note_drop(&renewals->survey.early, service->options.memory);
-    tn__note_drop(&renewals->own, service->options.memory);
-    tn__stored_ages_drop(&renewals->stored_ages, service->options.heap);
+    tn__buffer_free(&renewals->line.request, service->options.memory);
+    tn__buffer_free(&renewals->line.abandoned, service->options.memory);
+    tn__buffer_free(&renewals->survey.page, service->options.memory);
+    tn__buffer_free(&renewals->survey.early, service->options.memory);
+    tn__buffer_free(&renewals->own, service->options.memory);
+    tn__buffer_free(&renewals->stored_ages, service->options.heap);
 }
 
 /* ---- Group status ---------------------------------------------------------------------------- */
@@ -116,7 +116,7 @@ void tn__etcd_answer_note(struct tn__service *service, tn_node_id to, enum tn__n
     tn_assert(to != service->renewals.status.self);
     tn__note_begin(&note, service->options.memory, kind, id, 0);
     tn__etcd_send_note(service, to, &note);
-    tn__note_drop(&note, service->options.memory);
+    tn__buffer_free(&note, service->options.memory);
 }
 
 /* ---- Receiving ------------------------------------------------------------------------------- */
@@ -175,7 +175,7 @@ void tn__etcd_take_own_notes(struct tn__service *service)
         const struct tn__note note = tn__note_of(&taken);
         renewals->own = (struct tn__buffer){0};
         take_note(service, renewals->status.self, &note);
-        tn__note_drop(&taken, service->options.memory);
+        tn__buffer_free(&taken, service->options.memory);
     }
 }
 

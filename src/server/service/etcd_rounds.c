@@ -37,8 +37,8 @@
 
 static void drop_round(struct tn__service *service, struct tn__etcd_round *round)
 {
-    tn__note_drop(&round->answer, service->options.memory);
-    tn__note_drop(&round->hold, service->options.memory);
+    tn__buffer_free(&round->answer, service->options.memory);
+    tn__buffer_free(&round->hold, service->options.memory);
     *round = (struct tn__etcd_round){0};
 }
 

@@ -676,7 +676,7 @@ void tn__etcd_call_free(struct tn__etcd_call *call)
     }
     tn__etcd_ask_clear(&call->ask);
     tn__arena_clear(&call->arena);
-    tn__etcd_free(call->service->options.heap, call->out.bytes);
+    tn__memory_free(call->service->options.heap, call->out.bytes);
     call->form->free(call);
 }
 

@@ -103,7 +103,7 @@ static void drop_copy_search(struct tn__service *service, struct tn__copy_search
         end_key_search(&search->keys);
         tn__etcd_unlock(service);
     }
-    tn__etcd_free(service->options.heap, search);
+    tn__memory_free(service->options.heap, search);
 }
 
 void tn__etcd_stall_end(struct tn__service *service)
@@ -261,7 +261,7 @@ static void on_peer_read(struct tn__etcd_ask *ask, enum tn__etcd_error error)
     if (finding != KEY_SEARCH_FAILED) {
         read->request.done(&read->request, denial, finding == KEY_FOUND);
     }
-    tn__etcd_free(service->options.heap, read);
+    tn__memory_free(service->options.heap, read);
 }
 
 void tn__service_read_keys(struct tn__service *service, const struct tn__key_read *read,

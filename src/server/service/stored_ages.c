@@ -73,11 +73,3 @@ void tn__stored_ages_touch(struct tn__buffer *ages, int64_t lease)
         tn__put_u64(item + AGES_ITEM_AGE, 0);
     }
 }
-
-void tn__stored_ages_drop(struct tn__buffer *ages, const struct tn__memory *memory)
-{
-    if (ages->bytes != NULL) {
-        (void)memory->allocate(memory->context, ages->bytes, 0);
-    }
-    *ages = (struct tn__buffer){0};
-}

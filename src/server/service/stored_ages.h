@@ -26,6 +26,4 @@ tn_time tn__stored_age(const struct tn__buffer *ages, int64_t lease, uint64_t gr
 /* Set the stored age of a lease to 0, if there is one. */
 void tn__stored_ages_touch(struct tn__buffer *ages, int64_t lease);
 
-void tn__stored_ages_drop(struct tn__buffer *ages, const struct tn__memory *memory);
-
 #endif

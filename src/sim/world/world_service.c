@@ -458,7 +458,7 @@ bool tn__sim_service_on_witness_note(void *context, tn_node_id from, struct tn__
     if (reply.length > 0) {
         send_to(process, from, (struct tn__span){reply.bytes, reply.length});
     }
-    tn__note_drop(&reply, &tn__sim_memory);
+    tn__buffer_free(&reply, &tn__sim_memory);
     return is_note;
 }
 
@@ -668,7 +668,7 @@ static void store_ages(struct tn__world_service *host)
     struct tn__buffer ages = {0};
     tn__service_stop_renewals(&host->service, &ages, now_of(host));
     tn_maybe(tn__ages_file_write(&ages, file, file->directory) == TN_OK);
-    tn__stored_ages_drop(&ages, &host->memory);
+    tn__buffer_free(&ages, &host->memory);
 }
 
 void tn__sim_service_new(struct tn__world_group *group)

@@ -84,12 +84,7 @@ int tn__executor_export_first_state(struct tn__executor *executor, uint64_t slot
 
 void tn__executor_free_prefix(struct tn__executor *executor)
 {
-    const struct tn__memory *memory = &executor->options.memory;
-    struct tn__buffer *prefix = &executor->first.state.prefix;
-    if (prefix->bytes != NULL) {
-        (void)memory->allocate(memory->context, prefix->bytes, 0);
-    }
-    *prefix = (struct tn__buffer){0};
+    tn__buffer_free(&executor->first.state.prefix, &executor->options.memory);
 }
 
 void tn__executor_store_first_state(struct tn__executor *executor)

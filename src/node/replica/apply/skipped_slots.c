@@ -13,9 +13,7 @@
 
 void tn__skipped_slots_free(struct tn__skipped_slots *skipped, const struct tn__memory *memory)
 {
-    if (skipped->slots != NULL) {
-        (void)memory->allocate(memory->context, skipped->slots, 0);
-    }
+    tn__memory_free(memory, skipped->slots);
     *skipped = (struct tn__skipped_slots){0};
 }
 

@@ -71,8 +71,6 @@ int tn__entry_file_read(struct tn_checkpoint *from, tn__entry_visitor *visit, vo
         error = read_filed_entry(from, &entry, &payload);
         error = error == TN_OK ? visit(context, &entry, payload.bytes) : error;
     }
-    if (payload.bytes != NULL) {
-        (void)memory->allocate(memory->context, payload.bytes, 0);
-    }
+    tn__memory_free(memory, payload.bytes);
     return error;
 }

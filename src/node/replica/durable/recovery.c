@@ -30,24 +30,17 @@ int tn__recovery_init(struct tn__recovery *recovery, const struct tn__memory *me
     return 0;
 }
 
-static void release_block(const struct tn__recovery *recovery, void *block)
-{
-    if (block != NULL) {
-        (void)recovery->memory->allocate(recovery->memory->context, block, 0);
-    }
-}
-
 void tn__recovery_free(struct tn__recovery *recovery)
 {
     for (uint32_t id = 0; recovery->groups != NULL && id < recovery->groups_count; id++) {
         struct tn__recovery_group *group = recovery->groups[id];
         if (group != NULL) {
-            release_block(recovery, group->changes);
-            release_block(recovery, group);
+            tn__memory_free(recovery->memory, group->changes);
+            tn__memory_free(recovery->memory, group);
         }
     }
-    release_block(recovery, (void *)recovery->groups);
-    release_block(recovery, recovery->first_keys);
+    tn__memory_free(recovery->memory, (void *)recovery->groups);
+    tn__memory_free(recovery->memory, recovery->first_keys);
     recovery->first_keys = NULL;
     recovery->groups = NULL;
     recovery->first = NULL;
@@ -640,7 +633,7 @@ int tn__recovery_settle(struct tn__recovery *recovery, uint32_t id, enum tn__log
         tn_assert(group->next_key > group->key);
         tn_mark("recovery: a deletion is durable");
         *deleted = group->key;
-        release_block(recovery, group->changes);
+        tn__memory_free(recovery->memory, group->changes);
         *group = (struct tn__recovery_group){
             .next = group->next,
             .key = group->next_key,

@@ -175,11 +175,8 @@ uint32_t tn__cluster_log_take_level(struct tn__cluster_log *cluster_log)
 
 static void publish_roster(struct tn__cluster_log *cluster_log, struct tn__roster *roster)
 {
-    const struct tn__memory *memory = cluster_log->memory;
     struct tn__roster *older = atomic_exchange(&cluster_log->news, roster);
-    if (older != NULL) {
-        (void)memory->allocate(memory->context, older, 0);
-    }
+    tn__memory_free(cluster_log->memory, older);
 }
 
 /* NULL: there is no memory. */

@@ -55,13 +55,6 @@ bool tn__group_table_reserve(struct tn__group_table **table, uint32_t count,
     return true;
 }
 
-void tn__group_table_free(struct tn__group_table *table, const struct tn__memory *memory)
-{
-    if (table != NULL) {
-        (void)memory->allocate(memory->context, table, 0);
-    }
-}
-
 static struct tn__group_entry *find_or_insert(struct tn__group_table *table, uint32_t key)
 {
     uint32_t at = count_below(table, sort_key(key));

@@ -63,7 +63,6 @@ static inline uint32_t tn__group_table_count(const struct tn__group_table *table
  * changed. */
 bool tn__group_table_reserve(struct tn__group_table **table, uint32_t count,
                              const struct tn__memory *memory);
-void tn__group_table_free(struct tn__group_table *table, const struct tn__memory *memory);
 
 /* Apply the next decision of the log. The table has room for its keys. A decision that founds a
  * group is void for it if an earlier one has done so, or if a dissolution that it needs is missing.

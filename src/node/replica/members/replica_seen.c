@@ -356,10 +356,7 @@ void tn__replica_see(const struct tn__replica *replica, struct tn__seen *seen)
 
 void tn__replica_free_seen(const struct tn__replica *replica, struct tn__seen *seen)
 {
-    const struct tn__memory *memory = replica->frames.options.memory;
-    if (seen->groups != NULL) {
-        (void)memory->allocate(memory->context, seen->groups, 0);
-    }
+    tn__memory_free(replica->frames.options.memory, seen->groups);
     seen->groups = seen->scratch = NULL;
 }
 

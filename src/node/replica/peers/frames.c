@@ -21,16 +21,11 @@ void tn__frames_free(struct tn__frames *frames)
     for (uint32_t member = 0; member < frames->options.members_count; member++) {
         for (uint32_t kind = 0; kind < TN__FRAMES_KINDS; kind++) {
             struct tn__frame_built *built = &frames->built[member][kind];
-            if (built->frame.bytes != NULL) {
-                (void)memory->allocate(memory->context, built->frame.bytes, 0);
-            }
+            tn__memory_free(memory, built->frame.bytes);
             *built = (struct tn__frame_built){0};
         }
     }
-    if (frames->single.bytes != NULL) {
-        (void)memory->allocate(memory->context, frames->single.bytes, 0);
-    }
-    frames->single = (struct tn__buffer){0};
+    tn__buffer_free(&frames->single, memory);
 }
 
 /* ---- Frames ---------------------------------------------------------------------------------- */

@@ -237,8 +237,6 @@ bool tn__health_take_note(struct tn__health *health, uint32_t place, const tn_no
 void tn__health_free(struct tn__health *health, const struct tn__memory *memory)
 {
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
-        if (health->group_reports[i].bytes != NULL) {
-            (void)memory->allocate(memory->context, health->group_reports[i].bytes, 0);
-        }
+        tn__memory_free(memory, health->group_reports[i].bytes);
     }
 }

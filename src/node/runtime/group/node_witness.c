@@ -156,6 +156,6 @@ bool tn__node_witness_note(struct tn_node *node, tn_node_id from, struct tn__spa
     if (reply.length > 0) {
         tn__replica_send_note(node->replica, from, reply.bytes, reply.length);
     }
-    tn__note_drop(&reply, &tn__node_memory);
+    tn__buffer_free(&reply, &tn__node_memory);
     return is_note;
 }

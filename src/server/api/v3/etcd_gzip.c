@@ -53,9 +53,7 @@ int tn__gzip_unpack(struct tn__span *message, uint32_t bytes_max, const struct t
         memcpy(kept, contents.bytes, contents.length);
     }
     *message = (struct tn__span){kept, contents.length};
-    if (contents.bytes != NULL) {
-        (void)heap->allocate(heap->context, contents.bytes, 0);
-    }
+    tn__memory_free(heap, contents.bytes);
     return error == TN_OK && kept == NULL ? TN_ERROR_NO_MEMORY : error;
 }
 

@@ -369,7 +369,7 @@ void tn__etcd_store_free(struct tn__etcd_store *store)
     warn_of_ages(
         store, "written",
         tn__ages_file_write(&store->final_ages, tn__node_file_of(store->node), store->directory));
-    tn__stored_ages_drop(&store->final_ages, &tn__memory_certain);
+    tn__buffer_free(&store->final_ages, &tn__memory_certain);
     tn__etcd_retention_stop(&store->retention);
     tn__backup_schedule_stop(&store->backups);
     tn__passwords_stop(&store->passwords);

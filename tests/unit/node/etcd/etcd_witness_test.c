@@ -27,8 +27,8 @@ static uint64_t exchange(struct tn__etcd_witness *witness, enum tn__note_kind ki
     assert_true(tn__note_read((struct tn__span){reply.bytes, reply.length}, &note));
     assert_int_equal(note.kind, reply_kind);
     uint64_t value = note.count > 0 ? tn__note_item(&note, 0).value : 0;
-    tn__note_drop(&request, &memory);
-    tn__note_drop(&reply, &memory);
+    tn__buffer_free(&request, &memory);
+    tn__buffer_free(&reply, &memory);
     return value;
 }
 

@@ -55,7 +55,7 @@ static int begin(void **state)
 static int end(void **state)
 {
     (void)state;
-    tn__group_table_free(table, &memory);
+    tn__memory_free(&memory, table);
     tn__cluster_log_free(&cluster_log);
     return 0;
 }

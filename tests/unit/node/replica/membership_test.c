@@ -280,7 +280,7 @@ static void G5_the_cluster_log_names_who_founds_a_group(void **state)
         assert_int_equal(founding->voters, 1);
         assert_int_equal(founding->learners, versions[i] == 1 ? 0 : 2);
     }
-    tn__group_table_free(all, &memory);
+    tn__memory_free(&memory, all);
     name_groups(&cluster_log, &two, 1, (const uint32_t[]){10});
     tn__cluster_log_free(&cluster_log);
     assert_int_equal(blocks, 0);
@@ -310,7 +310,7 @@ static void G5_a_newcomer_after_a_recovery_names_the_same_founders(void **state)
     assert_int_equal(tn__founding_of(all, 7)->voters, 7);
     assert_int_equal(tn__founding_of(all, 8)->version, alone.version);
     assert_int_equal(tn__founding_of(all, 8)->voters, 2);
-    tn__group_table_free(all, &memory);
+    tn__memory_free(&memory, all);
     tn__cluster_log_free(&cluster_log);
     assert_int_equal(blocks, 0);
 }

@@ -48,7 +48,7 @@ static struct tn__buffer stop_renewals(uint32_t at)
 static int write_and_stop(uint32_t at, struct tn__buffer ages)
 {
     int error = tn__ages_file_write(&ages, &node_files[at], node_files[at].directory);
-    tn__stored_ages_drop(&ages, &memory);
+    tn__buffer_free(&ages, &memory);
     stop(at);
     return error;
 }
@@ -188,7 +188,7 @@ static void Y14_a_voter_holds_nothing_after_it_has_collected_its_ages(void **sta
     (void)state;
     struct client client;
     struct tn__buffer ages = stop_renewals(B);
-    tn__stored_ages_drop(&ages, &memory);
+    tn__buffer_free(&ages, &memory);
     isolate(C, CUT);
     send_renewal(&client, A);
     expect_no_answer(&client);
@@ -203,7 +203,7 @@ static void Y14_nor_does_a_leader_acknowledge_a_renewal_that_has_waited(void **s
     commit(TN_KV_LEASE_GRANT, &(struct tn__etcd_lease_grant_request){.id = 8, .ttl = TTL});
     send_renewal(&client, D);
     struct tn__buffer ages = stop_renewals(A);
-    tn__stored_ages_drop(&ages, &memory);
+    tn__buffer_free(&ages, &memory);
     world.members[A].upto = UINT64_MAX;
     expect_no_answer(&client);
 }
