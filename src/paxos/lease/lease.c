@@ -39,12 +39,6 @@ size_t tn__own_lease_size(const struct tn_lease_options *options)
     return bytes;
 }
 
-/* When a wait that begins now is over. */
-static tn_time end_of_wait(tn_time now, tn_time wait)
-{
-    return wait < TN_TIME_NEVER - now ? now + wait : TN_TIME_NEVER;
-}
-
 static void init_tables(struct tn_lease *lease, const struct tn_lease_options *options, tn_time now)
 {
     char *at = (char *)lease + tn__whole_lines(sizeof(*lease));
@@ -83,7 +77,7 @@ struct tn_lease *tn__own_lease_init(void *memory, const struct tn_lease_options 
         .stride = tn__stride_begin(options->ceiling, now),
         .random = options->random,
         .vanished_ns = options->vanished_restart_wait_ns,
-        .vanished_end = end_of_wait(now, options->vanished_restart_wait_ns),
+        .vanished_end = tn__time_after(now, options->vanished_restart_wait_ns),
     };
     memcpy(lease->members, options->members, sizeof(lease->members));
     lease->ceiling = (struct tn__ceiling){

@@ -79,24 +79,19 @@ static void draw_leases(uint64_t *random, struct tn__swarm *swarm)
     table->observe = logs ? 0 : observe;
 }
 
-static tn_time larger(tn_time a, tn_time b)
-{
-    return a > b ? a : b;
-}
-
 static void draw_plan(uint64_t *random, struct tn__swarm *swarm)
 {
     struct tn__faults_options *faults = &swarm->faults;
     struct tn_lease_table_options *table = &swarm->world.lease.tables[0];
     bool logs = swarm->world.groups_count > 0;
     tn_time lease = table->proposer_ns;
-    tn_time relative = larger(lease / PICK(random, 50, 200, 1000, 1000), DELAY_NS_MIN);
+    tn_time relative = tn__larger(lease / PICK(random, 50, 200, 1000, 1000), DELAY_NS_MIN);
     tn_time absolute = PICK(random, 100, 500, 2000, 10000) * TN_MICROSECOND;
     tn_time sync = PICK(random, 50, 500, 2000, 10000) * TN_MICROSECOND;
     faults->delay_ns = logs ? absolute : relative;
     faults->sync_ns = logs ? sync : relative;
     /* A wait must be longer than a step of the clock, or a node does not stand back (H1). */
-    table->back_off_ns = larger(table->back_off_ns, 2 * faults->granularity);
+    table->back_off_ns = tn__larger(table->back_off_ns, 2 * faults->granularity);
     faults->apply_ns = PICK(random, 1, 20, 1000) * TN_MICROSECOND;
     tn_time often = PICK(random, 100, 300, 1000, 3000) * TN_MILLISECOND;
     tn_time seldom = lease / PICK(random, 1, 2, 4, 8) * 2;
@@ -533,7 +528,7 @@ static void stress_storage(uint64_t *random, struct tn__swarm *swarm)
     swarm->clients.read_percent = (uint32_t)PICK(random, 10, 30);
     swarm->clients.timeout_ns = 300 * TN_MILLISECOND;
     swarm->clients.think_ns =
-        larger(swarm->clients.think_ns, PICK(random, 100, 300) * TN_MILLISECOND);
+        tn__larger(swarm->clients.think_ns, PICK(random, 100, 300) * TN_MILLISECOND);
     swarm->spares_lease_trials = true;
 }
 

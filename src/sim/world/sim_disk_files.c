@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/assert.h"
+#include "common/base/numbers.h"
 #include "common/base/random.h"
 #include "sim/check/growing_array.h"
 
@@ -13,16 +14,11 @@
 /* Larger files than this are not for memory. */
 #define FILE_BYTES_MAX ((uint64_t)1 << 30)
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* ---- Bytes ----------------------------------------------------------------------------------- */
 
 void tn__disk_bytes_resize(struct tn__disk_bytes *file, uint64_t size)
 {
-    uint64_t end = least(file->size, file->room);
+    uint64_t end = tn__smaller(file->size, file->room);
     tn_assert(size <= FILE_BYTES_MAX);
     if (size == 0) {
         free(file->bytes);
@@ -43,7 +39,7 @@ void tn__disk_bytes_write(struct tn__disk_bytes *file, uint64_t offset, const vo
     }
     if (length > 0 && from[0] == 0 && memcmp(from, from + 1, length - 1) == 0) {
         /* What lies behind the room is zero already. */
-        length = offset < file->room ? least(length, file->room - offset) : 0;
+        length = offset < file->room ? tn__smaller(length, file->room - offset) : 0;
     }
     if (length > 0 && offset + length > file->room) {
         uint64_t room = 2 * (offset + length);
@@ -61,7 +57,7 @@ void tn__disk_bytes_read(const struct tn__disk_bytes *file, uint64_t offset, voi
                          uint64_t length)
 {
     tn_assert(offset <= file->size && length <= file->size - offset);
-    uint64_t there = offset < file->room ? least(length, file->room - offset) : 0;
+    uint64_t there = offset < file->room ? tn__smaller(length, file->room - offset) : 0;
     if (there > 0) {
         memcpy(bytes, file->bytes + offset, there);
     }
@@ -70,7 +66,7 @@ void tn__disk_bytes_read(const struct tn__disk_bytes *file, uint64_t offset, voi
 
 void tn__disk_bytes_copy(struct tn__disk_bytes *to, const struct tn__disk_bytes *from)
 {
-    uint64_t end = least(from->size, from->room);
+    uint64_t end = tn__smaller(from->size, from->room);
     tn__disk_bytes_resize(to, 0);
     *to = (struct tn__disk_bytes){.bytes = malloc(end), .room = end, .size = from->size};
     tn_assert(to->bytes != NULL || end == 0);
@@ -189,7 +185,7 @@ void tn__disk_change(struct tn__disk_files *files, enum tn__disk_change kind, ui
     uint64_t done = 0;
     do {
         uint64_t sector = TN_DISK_SECTOR_BYTES - (at + done) % TN_DISK_SECTOR_BYTES;
-        uint64_t length = kind == TN_DISK_WRITE ? least(sector, count - done) : count;
+        uint64_t length = kind == TN_DISK_WRITE ? tn__smaller(sector, count - done) : count;
         queue(files, (struct tn__disk_queued){kind, file, at + done, length, NULL},
               (const uint8_t *)bytes + done);
         land(files, TN_DISK_CACHED, &files->queue[files->queue_count - 1], 0, length);
@@ -239,7 +235,7 @@ static void tear(struct tn__disk_files *files, const struct tn__disk_queued *wri
                  uint64_t *random)
 {
     uint64_t steps = (write->count + TEAR_BYTES - 1) / TEAR_BYTES;
-    uint64_t edge = least(TEAR_BYTES * tn__random_below(random, steps + 1), write->count);
+    uint64_t edge = tn__smaller(TEAR_BYTES * tn__random_below(random, steps + 1), write->count);
     uint64_t kind = tn__random_below(random, 4);
     uint64_t begin = kind == 3 ? edge : 0;
     uint64_t end = kind == 0 ? 0 : kind == 2 ? edge : write->count;
