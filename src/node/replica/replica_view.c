@@ -153,6 +153,5 @@ void tn__replica_group_view(const struct tn__replica *replica, uint32_t group,
     read_group_status(here, now, &view->standing);
     read_log(here, now, view);
     read_brief_status(here, view);
-    view->level = tn__replica_level(replica);
     view->owner = owner;
 }

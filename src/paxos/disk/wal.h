@@ -69,7 +69,6 @@ struct tn__wal_visitor {
 /* What recovery found (docs/guides/replace_member.md says what to do about it). */
 struct tn__wal_report {
     uint64_t segments_count;
-    uint64_t batches_count;
     uint64_t records_count;
     uint64_t bytes_read;
     uint64_t bytes_cut;       /* a torn tail past the last sync mark (W3) */

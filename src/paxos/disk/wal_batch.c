@@ -83,8 +83,7 @@ static uint8_t *batch_room(struct tn__wal_batch *batch, uint64_t bytes)
 static void batch_push(struct tn__wal_batch *batch, uint32_t bytes, uint32_t sum)
 {
     tn_assert(batch->used + bytes <= batch->capacity);
-    batch->items[batch->items_count++] =
-        (struct tn__wal_item){.offset = batch->used, .bytes = bytes, .sum = sum};
+    batch->items[batch->items_count++] = (struct tn__wal_item){.offset = batch->used, .sum = sum};
     batch->used += bytes;
 }
 

@@ -37,8 +37,7 @@
 /* One record of a batch. */
 struct tn__wal_item {
     uint64_t offset; /* in the batch */
-    uint32_t bytes;
-    uint32_t sum; /* its checksum without its place */
+    uint32_t sum;    /* its checksum without its place */
 };
 
 struct tn__wal_batch {

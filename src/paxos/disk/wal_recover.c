@@ -379,7 +379,6 @@ static void report_scan(const struct tn__wal_scan *scan, struct tn__wal_report *
 {
     *report = (struct tn__wal_report){
         .segments_count = scan->segments_count,
-        .batches_count = scan->batches_count,
         .records_count = scan->records_count,
         .bytes_read = scan->window.read_bytes,
         .bytes_cut = scan->bytes_cut,

@@ -130,7 +130,6 @@ struct tn__log_peer {
     tn_time unanswered_at;  /* leader: about when the oldest one without an answer was; 0: none */
     tn_time stamp;          /* of its last HEARTBEAT_ANSWER, to be echoed */
     tn_time answered;     /* own time of sending of the heartbeat that it answered last; 0: none */
-    tn_time incident_at;  /* C3: when an operator was last told */
     tn_time silent_at;    /* N4: it has left, and all that it sent is here by then; 0: not left */
     tn_time left_at;      /* N4: when it has left; valid while `silent_at` is not 0 */
     tn_time answers_at;   /* N4: another leads, and its answers are here by then; 0: not so */

@@ -17,7 +17,7 @@ void tn__explore_log_init(struct tn__explore_log *log, const struct tn__explore_
     bool reads = (config->features & TN_EXPLORE_LOG_READS) != 0;
     size_t unused =
         (TN_EXPLORE_LOG_NODES - (size_t)config->nodes) * sizeof(struct tn__explore_log_node);
-    *log = (struct tn__explore_log){.config = *config, .normalise = reduced};
+    *log = (struct tn__explore_log){.config = *config};
     log->model = (struct tn__explore_model){
         .name = config->name,
         .context = log,

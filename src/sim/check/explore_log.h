@@ -32,7 +32,6 @@
 /* How a row is to be explored. */
 struct tn__explore_log {
     struct tn__explore_log_config config;
-    bool normalise;        /* merge states that no future event can tell apart, or names alone */
     const char *invariant; /* judge by this one alone, e.g. "P1"; NULL: by all */
     struct tn__explore_model model;
 };

@@ -315,7 +315,6 @@ int tn__appliers_start(struct tn__groups *groups, uint32_t count)
             .others_wait = others_wait,
             .asleep = &applier->asleep,
         };
-        applier->groups = groups;
         (void)sem_init(&applier->wanted, 0, 0);
         (void)sem_init(&applier->running, 0, 1);
         groups->appliers_count += 1;

@@ -102,7 +102,6 @@ enum tn__applied_as {
 };
 
 struct tn__applier {
-    struct tn__groups *groups;
     struct tn__relief relief;
     _Atomic(struct tn_group *) back; /* groups that were away */
     _Atomic bool stop;
