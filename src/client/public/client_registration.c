@@ -20,7 +20,6 @@
 #include <unistd.h>
 
 #include "common/base/numbers.h"
-#include "client/http/client_wait.h"
 #include "client/protocol/registration.h"
 #include "client/public/client_internal.h"
 #include "common/net/openssl_guard.h"

@@ -1,12 +1,10 @@
 /* See replica_give_way.h. */
 #include "node/replica/replica_give_way.h"
 
-#include "common/base/assert.h"
 #include "common/base/bytes.h"
 #include "common/base/numbers.h"
 #include "paxos/lease/quorum.h"
 #include "node/replica/candidacy.h"
-#include "node/replica/durable/replica_witness.h"
 #include "node/replica/members/planner.h"
 #include "node/replica/members/replica_placements.h"
 #include "node/replica/peers/replica_delays.h"

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 
 #include "common/base/assert.h"
-#include "common/base/numbers.h"
 #include "common/locks/durable_queue.h"
 #include "server/service/etcd_stall.h"
 #include "sim/world/world_service.h"

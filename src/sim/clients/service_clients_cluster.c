@@ -1,6 +1,5 @@
 /* Simulated etcd clients: the monitor, which logs in as root. It asks for status, health, hashes,
  * members and backups, and moves the leader. It changes no voters: operator_calls.c does that. */
-#include <string.h>
 
 #include "server/kv/kv_import.h"
 #include "sim/clients/service_clients_internal.h"

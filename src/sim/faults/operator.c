@@ -2,7 +2,6 @@
  * is done. See operator.h. */
 #include <string.h>
 
-#include "common/base/assert.h"
 #include "sim/faults/faults_internal.h"
 
 /* No new member is added once the member ids reach this. A member that is announced first uses two

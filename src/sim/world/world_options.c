@@ -6,7 +6,6 @@
  * them, and overrides each member's own values (G7). */
 #include <stdlib.h>
 
-#include "common/base/assert.h"
 #include "paxos/log/log_enlarge.h"
 #include "sim/world/world_internal.h"
 

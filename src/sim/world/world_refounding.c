@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 
-#include "common/base/assert.h"
 #include "node/replica/durable/entry_file.h"
 #include "node/replica/durable/retirement.h"
 #include "node/replica/members/replica_refounding.h"

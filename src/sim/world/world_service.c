@@ -15,7 +15,6 @@
 #include "common/base/numbers.h"
 #include "server/kv/kv_internal.h"
 #include "paxos/disk/ages_file.h"
-#include "server/service/stored_ages.h"
 #include "sim/world/world_internal.h"
 #include "node/replica/replica_view.h"
 

@@ -3,7 +3,6 @@
 #include "sim/world/world_service.h"
 
 #include "common/base/assert.h"
-#include "server/etcd/probes.h"
 #include "server/kv/kv_snapshot.h"
 #include "sim/world/world_internal.h"
 

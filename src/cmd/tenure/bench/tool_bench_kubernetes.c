@@ -30,7 +30,6 @@
 #include "common/base/random.h"
 #include "cmd/tenure/bench/tool_bench.h"
 #include "cmd/tenure/calls/tool_grpc.h"
-#include "cmd/tenure/calls/tool_store.h"
 #include "server/etcd/messages.h"
 #include "common/os/clock.h"
 #include "common/os/thread.h"

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/tenure/calls/tool_store.h"
 #include "cmd/tenure/data/tool_import.h"
 #include "common/os/journal.h"
 

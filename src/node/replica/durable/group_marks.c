@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "common/base/bytes.h"
-#include "common/node_base/group_keys.h"
 
 struct group_mark_name {
     char text[TN_CHECKPOINT_NAME_BYTES];

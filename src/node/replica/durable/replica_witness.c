@@ -3,7 +3,6 @@
 
 #include <tenure/error.h>
 
-#include "common/base/assert.h"
 #include "common/base/numbers.h"
 #include "common/base/random.h"
 #include "paxos/log/log_stored.h"

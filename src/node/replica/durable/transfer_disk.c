@@ -5,8 +5,6 @@
 
 #include <tenure/error.h>
 
-#include "common/base/assert.h"
-
 /* Sync after this many pieces, so that the last sync is short. */
 #define SYNC_PIECES 64U
 

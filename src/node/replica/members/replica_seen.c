@@ -5,7 +5,6 @@
 
 #include "paxos/lease/lease_voters.h"
 #include "paxos/lease/quorum.h"
-#include "paxos/log/log_progress.h"
 #include "paxos/log/log_stored.h"
 #include "node/replica/members/replica_copies.h"
 #include "node/replica/members/replica_deletions.h"

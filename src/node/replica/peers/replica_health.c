@@ -6,7 +6,6 @@
 
 #include "common/base/assert.h"
 #include "common/node_base/crc32c.h"
-#include "common/base/numbers.h"
 #include "paxos/lease/quorum.h"
 #include "paxos/log/log_stored.h"
 #include "node/replica/apply/replica_replay.h"

@@ -22,7 +22,6 @@
  */
 #include <tenure/error.h>
 
-#include "common/base/assert.h"
 #include "paxos/lease/quorum.h"
 #include "node/replica/replica.h"
 

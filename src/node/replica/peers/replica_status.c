@@ -7,7 +7,6 @@
 #include "node/replica/candidacy.h"
 #include "paxos/log/log_enlarge.h"
 #include "node/replica/members/replica_seen.h"
-#include "node/replica/peers/replica_health.h"
 
 /* How often to repeat the report that a peer's settings for a consensus group (such as the limit on
  * slots in flight) differ from the local settings. */

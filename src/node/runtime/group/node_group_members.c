@@ -9,7 +9,6 @@
 #include "node/runtime/group/node_groups.h"
 #include "node/runtime/node_obstacles.h"
 #include "common/os/clock.h"
-#include "node/replica/members/obstacle_text.h"
 #include "node/replica/members/replica_placements.h"
 #include "node/replica/members/replica_refounding.h"
 #include "node/replica/members/replica_seen.h"

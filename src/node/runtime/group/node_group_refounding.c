@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "node/replica/durable/retirement.h"
-#include "node/replica/members/replica_placements.h"
 #include "node/replica/members/replica_refounding.h"
 #include "node/runtime/group/node_groups.h"
 

@@ -2,7 +2,6 @@
 #define _GNU_SOURCE
 #include "node/runtime/group/node_witness.h"
 
-#include "common/base/assert.h"
 #include "node/runtime/group/group_name.h"
 #include "node/runtime/group/node_group_refounding.h"
 #include "node/runtime/group/node_groups.h"

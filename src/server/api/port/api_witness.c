@@ -6,7 +6,6 @@
 
 #include "server/api/port/api.h"
 #include "server/etcd/errors.h"
-#include "node/replica/replica_view.h"
 
 static bool is_among(const char *path, const char *const *paths)
 {

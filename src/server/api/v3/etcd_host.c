@@ -8,14 +8,12 @@
 #include <unistd.h>
 
 #include "server/api/port/api_audit.h"
-#include "node/runtime/group/node_group_halt.h"
 #include "common/os/clock.h"
 #include "common/node_os/completion.h"
 #include "common/node_os/file_posix.h"
 #include "common/node_os/memory.h"
 #include "paxos/disk/ages_file.h"
 #include "paxos/disk/checkpoint.h"
-#include "server/service/stored_ages.h"
 
 /* An empty marker file in the data directory. It makes the next opening of the store raise the
  * revision: see tn__etcd_store_mark(). */

@@ -12,7 +12,6 @@
 #include "server/backup/backup.h"
 #include "common/base/assert.h"
 #include "common/base/numbers.h"
-#include "common/base/random.h"
 #include "node/runtime/node_obstacles.h"
 #include "node/runtime/group/node_group_compare.h"
 #include "common/os/clock.h"
