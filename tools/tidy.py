@@ -551,10 +551,10 @@ def check_headers_alone(tree):
 
 def check_private_names(tree):
     """TN_EXPORT belongs to include/tenure; no shared name lacks its prefix."""
+    for_bindings = ("/entry/version_symbol.c", "/entry/mailbox.c")  # C programs need neither
     for path in tree.below("src"):
         for number, line in tree.bare_lines(path):
-            # The header's tn_version() is inline, so its symbol needs declarations of its own.
-            if re.search(r"\bTN_EXPORT\b", line) and not str(path).endswith("/version_symbol.c"):
+            if re.search(r"\bTN_EXPORT\b", line) and not str(path).endswith(for_bindings):
                 yield path, number, "what is exported is declared in include/tenure, only there"
     for path in tree.below("include", suffixes=(".h",)):
         for number, line in tree.bare_lines(path):

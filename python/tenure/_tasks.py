@@ -1,35 +1,76 @@
 """The calls that the tasks of one event loop make to one group of tenure.node.
 
 Up to _CALLS_MAX of them run at once. Further ones wait in order, each until its own deadline.
-All waits share one timer, and all results one wake-up of the loop, so that a burst is cheap.
-Only wake() may be called by other threads. It waits for nothing, and runs no code of the program.
+All waits share one timer, so that a burst is cheap. The library's threads run no Python code for a
+result: they put it into a mailbox, and signal a descriptor that the event loop watches.
 """
 from __future__ import annotations
 
 import asyncio
 import collections
 import contextlib
+import ctypes
 import math
+import os
+import weakref
 
 from ._errors import Error
-from ._threads import _WAIT_MAX, now
+from ._threads import _WAIT_MAX, _per_process, now
 from ._waiting import _resolve
 
 _CALLS_MAX = 64  # each proposal among them needs a once-only id, and each read a thread
 _TIMER_SECONDS_MIN = 0.01  # between two searches for deadlines that have passed
 
+_idle_descriptors = _per_process(list)
+_inboxes = _per_process(weakref.WeakValueDictionary)  # by the id of the event loop
+
+
+class _Mailbox(ctypes.Structure):
+    """struct tn_mailbox of src/node/entry/mailbox.c."""
+    _fields_ = [("result", ctypes.c_void_p), ("proposal", ctypes.c_void_p),
+                ("descriptor", ctypes.c_int)]
+
+
+class _Inbox:
+    """The mailboxes for which the tasks of one event loop wait, in all groups.
+
+    The library sets a result, then signals the descriptor. The event loop resets the descriptor,
+    then reads the results. So none is missed. A signal can come after the end of the event loop, so
+    the descriptor is never closed. It passes to a later inbox, where that signal does no harm."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self.awaited: dict[asyncio.Future[None], _Mailbox] = {}
+        idle = _idle_descriptors()
+        try:
+            self.descriptor: int = idle.pop()
+        except IndexError:  # os.eventfd() needs Python 3.10
+            self.descriptor = ctypes.CDLL(None, use_errno=True).eventfd(
+                0, os.O_CLOEXEC | os.O_NONBLOCK)
+            if self.descriptor < 0:
+                raise Error("TN_ERROR_NO_MEMORY", "the event loop needs a descriptor for results: "
+                            f"{os.strerror(ctypes.get_errno())}") from None
+        weakref.finalize(self, idle.append, self.descriptor).atexit = False
+        loop.add_reader(self.descriptor, self._wake_tasks)
+
+    def _wake_tasks(self) -> None:
+        with contextlib.suppress(BlockingIOError):
+            os.read(self.descriptor, 8)
+        for future, mailbox in list(self.awaited.items()):
+            if mailbox.result:
+                _resolve(future)
+
 
 class _Tasks:
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop
+        self.inbox: _Inbox = _inboxes().get(id(loop)) or _Inbox(loop)
+        _inboxes()[id(loop)] = self.inbox
         self._running = 0
         self._queued: collections.OrderedDict[asyncio.Future[None], None] = \
             collections.OrderedDict()
         self._deadlines: dict[asyncio.Future[None], float] = {}
         self._timer: asyncio.TimerHandle | None = None
         self._timer_at = math.inf
-        self._woken: collections.deque[asyncio.Future[None]] = collections.deque()
-        self._is_scheduled = False  # the loop will call _resolve_woken()
 
     async def enter(self, until: float) -> None:
         """Wait until a call may run. Unless this raises an exception, call leave() afterwards."""
@@ -56,31 +97,21 @@ class _Tasks:
         elif not self.loop.is_closed():  # else Python is freeing a task that has never ended
             _resolve(self._queued.popitem(last=False)[0])
 
-    async def wait(self, future: asyncio.Future[None], until: float) -> None:
-        """Wait for the future, and resolve it at the deadline."""
+    async def wait(self, future: asyncio.Future[None], until: float,
+                   mailbox: _Mailbox | None = None) -> None:
+        """Wait for the future. Resolve it at the deadline, or when the mailbox gets its result."""
         self._deadlines[future] = until
         try:
+            if mailbox is not None:
+                self.inbox.awaited[future] = mailbox
             if until < self._timer_at:
                 self._set_timer(until)
             await future
         finally:
             del self._deadlines[future]
+            self.inbox.awaited.pop(future, None)
             if not self._deadlines:
                 self._set_timer(math.inf)
-
-    def wake(self, future: asyncio.Future[None]) -> None:
-        """This adds the future, then reads `_is_scheduled`. The loop clears that, then takes the
-        futures. So none is left behind."""
-        self._woken.append(future)
-        if not self._is_scheduled:
-            self._is_scheduled = True
-            with contextlib.suppress(RuntimeError):  # the loop is closed
-                self.loop.call_soon_threadsafe(self._resolve_woken)
-
-    def _resolve_woken(self) -> None:
-        self._is_scheduled = False
-        while self._woken:
-            _resolve(self._woken.popleft())
 
     def _set_timer(self, until: float) -> None:
         if self._timer is not None:

@@ -42,7 +42,7 @@ from ._claims import _Claim, _running
 from ._errors import Error, LockTaken, _check_seconds, _refuse_deferred
 from ._holding import Holding
 from ._library import load_current
-from ._tasks import _Tasks
+from ._tasks import _Mailbox, _Tasks
 from ._threads import (_GIVE_UP_SECONDS, _WAIT_MAX, _Latch, _OfProcess, _Thread, _ended, _exiting,
                        now, _per_process)
 from ._waiting import _run, _Waiter
@@ -60,7 +60,6 @@ _INVALID = -1
 _BUSY = -3
 _CLOSED = -4
 _TIMEOUT = -5
-_CANCELLED = -6
 _NOT_FOUND = -9
 _FULL = -10
 _NO_QUORUM = -12
@@ -130,7 +129,6 @@ _ProposeOptions = _struct("tn_propose_options", machine=_u32, register_client=_u
 _ProposalResult = _struct("tn_proposal_result", error=_int, repeated=_u32, slot=_u64,
                           bytes=_pointer, bytes_count=_size, cause=_int, reserved=_u32,
                           why=ctypes.c_char * 256)
-_ON_RESULT = ctypes.CFUNCTYPE(None, _pointer, _pointer)
 _Member = _struct("tn_member", id=_u16, role=_u16, connected=_u8, may_stop=_u8, leaving=_u8,
                   reserved=_u8, name=ctypes.c_char * 64, address=ctypes.c_char * 262)
 _Members = _struct("tn_members", cluster_id=_u8 * 16, version=_u32, count=_u32, list=_Member * 15,
@@ -224,10 +222,9 @@ _FUNCTIONS = {
     "tn_group_hand_over": (_int, _pointer, _text),
     "tn_group_propose_wait_sized": (_int, _pointer, _text, _size, _pointer, _pointer, _size,
                                     _pointer),
-    "tn_group_propose_sized": (_int, _pointer, _text, _size, _pointer, _ON_RESULT, _pointer,
-                               _pointer),
+    "tn_mailbox_propose_sized": (_int, _pointer, _text, _size, _pointer, _pointer),
+    "tn_mailbox_clear": (None, _pointer),
     "tn_proposal_cancel": (None, _pointer),
-    "tn_proposal_free": (None, _pointer),
     "tn_group_current": (ctypes.c_bool, _pointer),
     "tn_group_read_wait_sized": (_int, _pointer, _int, _u64, _pointer),
     "tn_group_checkpoint_why": (_int, _pointer, _u64, _pointer, _size),
@@ -244,8 +241,8 @@ _FUNCTIONS = {
 }
 
 # These never wait, so they keep the GIL. Otherwise threads would switch for each value of a burst.
-_BRIEF_FUNCTIONS = ("tn_group_propose_sized", "tn_proposal_free", "tn_group_current",
-                    "tn_execution_reply")
+_BRIEF_FUNCTIONS = ("tn_mailbox_propose_sized", "tn_mailbox_clear", "tn_proposal_cancel",
+                    "tn_group_current", "tn_execution_reply")
 
 
 @functools.lru_cache(maxsize=None)
@@ -808,7 +805,7 @@ class Node:
                         for group in list(self._groups)))
 
     def _is_executing(self) -> bool:
-        return getattr(_executing, "node", None) is self
+        return vars(_executing).get("node") is self
 
     def _is_running(self) -> bool:
         return not (self._is_stopping or self._handle.closed.is_set)
@@ -1042,16 +1039,16 @@ _LATE_CHECKPOINT = (b"the time limit passed, but the checkpoint goes on. Give it
 class _Proposal:
     """One call of Group.propose(), propose_async() or register_client()."""
     _contexts = itertools.count(1)
+    result = _ProposalResult()  # of the last try. Each try replaces it
+    reply = b""  # likewise
+    tasks: _Tasks | None = None  # of the task that proposes. None: a thread does
+    refusal: BaseException | None = None  # what prepare_value() has raised for this value
+    bad_result: str | None = None  # why the result of execute() can't be returned
 
     def __init__(self, value: bytes, timeout: float | None, **options: int) -> None:
         self.value = value
         self.until = now() + _seconds(timeout)
         self.options = _ProposeOptions(context=next(self._contexts), **options)
-        self.result = _ProposalResult()  # of the last try
-        self.reply = b""  # likewise
-        self.tasks: _Tasks | None = None  # of the task that proposes. None: a thread does
-        self.refusal: BaseException | None = None  # what prepare_value() has raised for this value
-        self.bad_result: str | None = None  # why the result of execute() can't be returned
 
     def is_executed_by(self, execution: Any) -> bool:
         """A request with a once-only id may be executed while none of its tries is under way."""
@@ -1256,7 +1253,8 @@ class _Adapter:
         if len(reply) > _RESULT_BYTES_MAX:
             raise ValueError(f"its result has {len(reply)} bytes, and the limit is "
                              f"{_RESULT_BYTES_MAX}: get long results with read()")
-        _expect(_library().tn_execution_reply(execution, reply, len(reply)))
+        if reply:
+            _expect(_library().tn_execution_reply(execution, reply, len(reply)))
 
     def prepare_value(self, preparation: Any) -> int:
         entry, value = preparation.contents, None
@@ -1413,28 +1411,6 @@ class _Session:
         self.is_registered = False
 
 
-class _Try:
-    """A value that a task has given to the library, which reports the result by a callback.
-
-    The node's loop makes the callback of a proposal whose time is over. If it waited for the GIL
-    then, it would renew no lease. So the library gets no time limit, and the task cancels."""
-
-    def __init__(self, tasks: _Tasks, until: float) -> None:
-        self.tasks = tasks
-        self.until = until
-        self.pointer = _pointer()  # the struct tn_proposal, if the library has accepted the value
-        self.ended = tasks.loop.create_future()
-        self.outcome: tuple[Any, bytes] | None = None  # the result and the machine's reply
-
-    def end(self, address: int) -> None:
-        """On a thread of the library. This stores `outcome`, then reads `ended`. A task that
-        replaces `ended` reads `outcome` afterwards."""
-        result = _ProposalResult.from_buffer_copy(_ProposalResult.from_address(address))
-        count = result.bytes_count
-        self.outcome = result, ctypes.string_at(result.bytes, count) if count else b""
-        self.tasks.wake(self.ended)
-
-
 class _Proposer:
     """Proposes a value with a once-only id until its outcome is known.
 
@@ -1458,8 +1434,9 @@ class _Proposer:
         self._last = 0  # of `_sequences`
         self._mutex = threading.Lock()  # for a change of these two
         self._member_id = 0
-        self._tries: dict[int, _Try] = {}  # by id(), until their callback
-        self._on_result = _ON_RESULT(lambda key, result: self._tries.pop(key).end(result))
+        # These keep each mailbox until the library has written to it. The keys are their addresses.
+        self._tries: dict[int, tuple[_Mailbox, float]] = {}  # with the deadline of its task
+        self._abandoned: dict[int, _Mailbox] = {}  # no task waits for these
 
     async def propose(self, proposal: _Proposal) -> int:
         """Returns the library's error."""
@@ -1470,6 +1447,7 @@ class _Proposer:
         except IndexError:
             session = _Session(_OWN_IDS | self._own_id() << 16 | next(self._numbers))
         try:
+            proposal.options.sequence = next(self._sequences, 0)
             return await self._repeat(session, proposal)
         finally:
             self._idle.append(session)
@@ -1477,8 +1455,14 @@ class _Proposer:
     def drain(self) -> None:
         """Wait until each value of a task has its result, or its time is over. This needs no event
         loop, so a task may close the group."""
-        while any(now() < one.until for one in list(self._tries.values())):
+        while any(now() < until and not one.result for one, until in list(self._tries.values())):
             time.sleep(0.002)
+
+    def free_abandoned(self) -> None:
+        """Free the results that have come after their task has stopped waiting."""
+        for address, mailbox in list(self._abandoned.items()):
+            if mailbox.result and self._abandoned.pop(address, None):  # else another thread does
+                _library().tn_mailbox_clear(address)
 
     def _own_id(self) -> int:
         if not self._member_id:
@@ -1493,64 +1477,59 @@ class _Proposer:
         value, options = (proposal.value, proposal.options) if options is None else (b"", options)
         if (left := proposal.until - now()) <= 0:
             return _TIMEOUT
+        options.timeout_ns = int(min(left * 1e9, 1 << 62)) + 1
         if proposal.tasks is None:
-            options.timeout_ns = _nanoseconds(left)
             error = self._try_in_thread(proposal, value, options)
         else:
-            options.timeout_ns = _NO_BOUND
-            error = await self._try_in_task(proposal, value, options, proposal.until)
-            if error == _CANCELLED:  # only a value that expires gets a cause, so propose one
-                error = await self._try_in_task(proposal, b"", _ProposeOptions(timeout_ns=1),
-                                                now() + _GIVE_UP_SECONDS)
-                error = _NO_QUORUM if error == _NO_QUORUM else _TIMEOUT
+            error = await self._try_in_task(proposal, proposal.tasks, value, options)
         return _TIMEOUT if proposal.result.cause == _TIMEOUT else error
 
     def _try_in_thread(self, proposal: _Proposal, value: bytes, options: Any) -> int:
         pages = mmap.mmap(-1, _RESULT_BYTES_MAX, mmap.MAP_PRIVATE)  # only those in use cost time
         reply = (ctypes.c_char * _RESULT_BYTES_MAX).from_buffer(pages)
+        proposal.result = _ProposalResult()
         error: int = _library().tn_group_propose_wait(
             self._handle.pointer, value, len(value), ctypes.byref(options), reply, len(reply),
             ctypes.byref(proposal.result))
         proposal.reply = pages[:proposal.result.bytes_count]
         return error
 
-    async def _try_in_task(self, proposal: _Proposal, value: bytes, options: Any,
-                           until: float) -> int:
-        one = _Try(proposal.tasks, until)
+    async def _try_in_task(self, proposal: _Proposal, tasks: _Tasks, value: bytes,
+                           options: Any) -> int:
+        if self._abandoned:
+            self.free_abandoned()
+        library, mailbox = _library(), _Mailbox(None, None, tasks.inbox.descriptor)
+        address = ctypes.addressof(mailbox)
         try:
+            self._tries[address] = mailbox, proposal.until
             try:
-                error = self._handle.call(self._begin, one, value, options)
+                error = self._handle.call(library.tn_mailbox_propose, value, len(value),
+                                          ctypes.addressof(options), address)
             except Error:  # the group is closed. An earlier try may still have been executed
                 error = _CLOSED
-            if error != 0:
-                proposal.result = _ProposalResult(error)
-                return error
-            await one.tasks.wait(one.ended, until)
-            if one.outcome is None:
-                self._cancel(one)
-                one.ended = one.tasks.loop.create_future()
-                if one.outcome is None:  # a running execute() delays the callback
-                    await one.tasks.wait(one.ended, now() + _GIVE_UP_SECONDS)
-            proposal.result, proposal.reply = one.outcome or (_ProposalResult(_UNKNOWN), b"")
-            return proposal.result.error
+            if error == 0:  # the library keeps the time limit, unless execute() runs for the value
+                await tasks.wait(tasks.loop.create_future(), proposal.until + _GIVE_UP_SECONDS,
+                                 mailbox)
+            if not (posted := mailbox.result):
+                proposal.result = _ProposalResult(error or _UNKNOWN)
+                return error or _UNKNOWN
+            result = _ProposalResult.from_buffer_copy(_ProposalResult.from_address(posted))
+            count = result.bytes_count
+            proposal.result = result
+            proposal.reply = ctypes.string_at(result.bytes, count) if count else b""
+            return result.error
         finally:
-            if one.outcome is None:
-                self._cancel(one)
-            _library().tn_proposal_free(one.pointer)
+            if mailbox.result:
+                library.tn_mailbox_clear(address)
+            elif mailbox.proposal:
+                self._abandon(address, mailbox)
+            self._tries.pop(address, None)
 
-    def _begin(self, group: Any, one: _Try, value: bytes, options: Any) -> int:
-        try:
-            self._tries[id(one)] = one
-            return _library().tn_group_propose(group, value, len(value), ctypes.byref(options),
-                                               self._on_result, id(one), ctypes.byref(one.pointer))
-        finally:
-            if not one.pointer:  # no callback will come
-                self._tries.pop(id(one), None)
-
-    def _cancel(self, one: _Try) -> None:
+    def _abandon(self, address: int, mailbox: _Mailbox) -> None:
         """This needs only the node, because a group that is closing still has its proposals."""
         with contextlib.suppress(Error):  # the node is closed, which ends all proposals
-            self._node._handle.call(lambda _node: _library().tn_proposal_cancel(one.pointer))
+            self._node._handle.call(lambda _node: _library().tn_proposal_cancel(mailbox.proposal))
+        self._abandoned[address] = mailbox  # from here on, another thread may free the proposal
 
     async def _pause(self, proposal: _Proposal) -> None:
         if proposal.tasks is None:
@@ -1762,7 +1741,8 @@ class Group:
                 results.append(self.read(function, until - now()))
             except BaseException as error:  # pylint: disable=broad-exception-caught
                 errors.append(error)
-            tasks.wake(ended)
+            with contextlib.suppress(RuntimeError):  # the event loop is closed
+                tasks.loop.call_soon_threadsafe(ended.set_result, None)
 
         await tasks.enter(until)
         try:
@@ -1970,6 +1950,7 @@ class Group:
             pass
         with self._node._changing:
             _library().tn_group_close(self._handle.take())
+            self._proposer.free_abandoned()
             if self in self._node._groups:
                 self._node._groups.remove(self)
 

@@ -32,8 +32,9 @@ declared_in() {
     cc -E -P -DTENURE_EXPORT_H -Iinclude "include/tenure/$1" | tr '\n' ' ' |
         grep -oE 'TN_EXPORT [^(;]*\(' | sed 's/ *($//; s/.*[ *]//' | LC_ALL=C sort -u
 }
-# tn_version() is inline, and is also exported for bindings.
-{ declared_in tenure.h; echo tn_version; } | LC_ALL=C sort >"$scratch/declared"
+# The files in src/node/entry export these for bindings.
+{ declared_in tenure.h; printf '%s\n' tn_version tn_mailbox_clear tn_mailbox_propose_sized; } |
+    LC_ALL=C sort >"$scratch/declared"
 sed 's/@@.*//' "$scratch/listed" | LC_ALL=C sort | diff "$scratch/declared" - >"$scratch/said"
 report 2 $? are_declared_and_what_is_declared_exists
 

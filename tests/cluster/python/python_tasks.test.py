@@ -128,6 +128,10 @@ def event_loops_share_a_group_and_are_freed(name):
         asyncio.run(group.propose_async(b"last"))
         gc.collect()
         assert len(machine.values) == 801 and not loops
+        descriptors = len(os.listdir("/proc/self/fd"))
+        for _ in range(50):
+            asyncio.run(group.propose_async(b"more"))
+        assert len(os.listdir("/proc/self/fd")) < descriptors + 25
 
 
 def queued_proposals_keep_their_timeouts(name):
@@ -166,6 +170,7 @@ def cancelled_calls_make_way(name):
         machine.shut()
         asyncio.run(main())
         assert b"queued" not in group.read(machine.values.copy)
+        assert not group._proposer._tries and not group._proposer._abandoned
 
 
 def cancelled_reads_do_not_pile_up(name):
@@ -250,29 +255,25 @@ def closing_the_node_ends_all_tasks(name):
     asyncio.run(main())
 
 
-def a_done_callback_may_wait_for_the_group(name):
-    async def main():
-        tasks = start(group, numbers(100))
-        tasks[0].add_done_callback(lambda _task: results.append(group.propose(b"inner", PATIENCE)))
-        assert await outcomes(tasks) == numbers(100) and results == [b"inner"]
-
-    with open_node(name) as node:
-        group, results = open_group(node)[0], []
-        asyncio.run(main())
-
-
-def a_lock_lasts_while_a_proposal_expires_without_the_gil(name):
-    async def main():
-        tasks = start(group, [b"fail"], 0.5)
-        await asyncio.sleep(0)
+def a_lock_lasts_while_a_proposal_fails_without_the_gil(name):
+    def cancel_and_keep_the_gil(proposal):
+        ctypes.PyDLL("libtenure.so.0").tn_proposal_cancel(ctypes.cast(proposal, ctypes.c_void_p))
         ctypes.PyDLL(None).sleep(3)
-        assert leader.held()
-        assert await outcomes(tasks) == ["TN_ERROR_UNKNOWN"]
+        held.append(leader.held())
+
+    async def main():
+        task, = start(group, [b"fail"], None)
+        await asyncio.sleep(0)
+        task.cancel()
+        await asyncio.wait([task])
 
     with open_node(name) as node, node.lead(name) as leader:
-        group, machine = open_group(node)
+        group, held = open_group(node)[0], []
         failure_of(group.propose, b"fail", 0.2)  # so that no execute() runs for the task's value
+        tenure.node._library().tn_proposal_cancel = cancel_and_keep_the_gil
+        sys.setswitchinterval(PATIENCE)  # else Python passes the GIL on before the sleep
         asyncio.run(main())
+        assert held == [True], held
 
 
 def a_child_gets_errors_for_its_tasks(name):
@@ -353,8 +354,7 @@ def main():
              queued_proposals_keep_their_timeouts, cancelled_calls_make_way,
              cancelled_reads_do_not_pile_up, a_machine_that_hangs_holds_up_no_task,
              a_task_gets_the_errors_of_a_thread, a_task_closes_the_group_during_a_burst,
-             closing_the_node_ends_all_tasks, a_done_callback_may_wait_for_the_group,
-             a_lock_lasts_while_a_proposal_expires_without_the_gil,
+             closing_the_node_ends_all_tasks, a_lock_lasts_while_a_proposal_fails_without_the_gil,
              a_child_gets_errors_for_its_tasks, the_program_ends_quietly_with_open_proposals,
              a_read_of_a_current_state_does_not_wait, a_read_is_never_stale,
              a_read_keeps_its_timeout_beside_a_slow_machine]
