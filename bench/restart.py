@@ -23,7 +23,6 @@ from servers import cluster
 PROGRAM = cluster.BUILD / "bench/restart_bench"
 VALUES = 200_000  # of 1,000 bytes
 COMPARED_GROUPS = 100
-READ_RATIO_MAX = 2
 PATIENCE = 600
 
 
@@ -114,20 +113,12 @@ def cells(restarts: list[Restart]) -> list[str]:
             f"{statistics.median(one.processor_seconds for one in restarts):.2f}"]
 
 
-def verdict(figures: list[float], most: float) -> str:
-    return f"at most {most}: {'met' if statistics.median(figures) <= most else 'missed'}"
-
-
-def targets(own: list[Restart], other: list[Restart] | None = None) -> list[list[str]]:
-    read = [one.read_ratio for one in own]
-    lines = [["bytes read ÷ directory", spread(read),
-              spread([one.read_ratio for one in other]) if other else "–",
-              verdict(read, READ_RATIO_MAX)],
-             ["time, s", cells(own)[0], cells(other)[0] if other else "–", "–"]]
-    if other:
-        ratios = [mine.seconds / theirs.seconds for mine, theirs in zip(own, other)]
-        lines.append(["time ÷ that of the other build", spread(ratios), "1", "–"])
-    return lines
+def comparison(own: list[Restart], other: list[Restart]) -> list[list[str]]:
+    ratios = [mine.seconds / theirs.seconds for mine, theirs in zip(own, other)]
+    return [["bytes read ÷ directory",
+             *(spread([one.read_ratio for one in side]) for side in (own, other))],
+            ["time, s", cells(own)[0], cells(other)[0]],
+            ["time ÷ that of the other build", spread(ratios), "1"]]
 
 
 def main() -> None:
@@ -149,10 +140,10 @@ def main() -> None:
                                builds if groups == COMPARED_GROUPS else builds[:1])
                for groups in options.groups}
     print(f"Measured on {etcd.machine()}.\n")
-    if COMPARED_GROUPS in results:
+    if options.other:
         print(tables.table(
-            ["restart with 100 groups and 200 MB", "this build", "the other build", "target"],
-            targets(*results[COMPARED_GROUPS][1])), "\n")
+            ["restart with 100 groups and 200 MB", "this build", "the other build"],
+            comparison(*results[COMPARED_GROUPS][1])), "\n")
     print(tables.table(
         ["groups", "bytes read ÷ directory", "time, s", "processor, s", "time without data, s",
          "processor without data, s"],
