@@ -163,6 +163,7 @@ else
 	@tools/unpack.sh etcd-bookworm
 	@tools/unpack.sh etcd-trixie
 ifeq ($(ONLY),tables)
+	@tools/setup.sh python3-etcd3
 	@python3 bench/etcd.py --write $(if $(ROWS),--only $(ROWS))
 else
 	@cmake --build build -j $(JOBS) --target all benchmarks log_bench log_core_bench

@@ -1,10 +1,12 @@
 /* The loads of locks_bench.c, through tenure/client.h:
  *
  *   client_locks_bench lease|durable own|fight|pass CLIENTS SECONDS PORT...
+ *   client_locks_bench shared own|beside CLIENTS SECONDS PORT...
  *
  * Each client has a thread and a `struct tn_client` of its own. It knows all ports, and the first
  * ports of the clients are spread over the members. Two holders of one name end the program. It
- * prints one JSON object. */
+ * prints one JSON object. The load `beside` is like `own`, but 1,000 other shared locks hold the
+ * first client's name meanwhile. */
 #define _GNU_SOURCE
 #include <err.h>
 #include <pthread.h>
@@ -12,11 +14,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <tenure/client.h>
 
 #define CLIENTS_MAX 256
+#define HOLDERS 1000
 #define SAMPLES_MAX (1U << 22)
 #define LIMIT (30 * TN_SECOND)
 
@@ -27,7 +31,7 @@
 /* The former holder queues up so much later, so that its requests do not delay the new holder. */
 #define RETURN_MS 4
 
-enum load { LOAD_OWN, LOAD_FIGHT, LOAD_PASS, LOADS };
+enum load { LOAD_OWN, LOAD_FIGHT, LOAD_PASS, LOAD_BESIDE, LOADS };
 
 struct locker {
     pthread_t thread;
@@ -36,7 +40,7 @@ struct locker {
 };
 
 static enum load load;
-static const char *lock_options[2];
+static const char *lock_options[3];
 static tn_time end_ns;
 static tn_time samples[SAMPLES_MAX];
 static atomic_uint samples_count;
@@ -45,6 +49,11 @@ static atomic_uint samples_count;
 static atomic_bool is_held;
 static _Atomic(const struct locker *) last_holder;
 static _Atomic tn_time released_ns;
+
+static bool is_contended()
+{
+    return load == LOAD_FIGHT || load == LOAD_PASS;
+}
 
 static void add_sample(tn_time began_ns)
 {
@@ -63,7 +72,7 @@ static struct tn_lock *acquire(const struct locker *locker)
                        sizeof(why)) != TN_OK) {
         errx(1, "%s", why);
     }
-    if (load != LOAD_OWN && atomic_exchange(&is_held, true)) {
+    if (is_contended() && atomic_exchange(&is_held, true)) {
         errx(1, "two clients hold one lock");
     }
     return lock;
@@ -119,8 +128,7 @@ static void open_locker(struct locker *locker, int index, char **ports, int port
     if (tn_client_open(options, NULL, NULL, &locker->client, why, sizeof(why)) != TN_OK) {
         errx(1, "%s", why);
     }
-    snprintf(locker->name, sizeof(locker->name), "%012d%04d", getpid(),
-             load == LOAD_OWN ? index : 0);
+    snprintf(locker->name, sizeof(locker->name), "%012d%04d", getpid(), is_contended() ? 0 : index);
     release(acquire(locker));
 }
 
@@ -151,16 +159,37 @@ static void measure(struct locker *lockers, long count, double seconds)
            per_second, (double)median_ns / 1e3);
 }
 
+static void measure_beside_holders(struct locker *lockers, long count, double seconds)
+{
+    struct rlimit files; /* each holder has a descriptor */
+    if (getrlimit(RLIMIT_NOFILE, &files) != 0 ||
+        setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max}) != 0) {
+        err(1, "the limit of open files");
+    }
+    struct tn_lock *holders[HOLDERS];
+    for (int i = 0; i < HOLDERS; i++) {
+        holders[i] = acquire(&lockers[0]);
+    }
+    measure(lockers, count, seconds);
+    for (int i = 0; i < HOLDERS; i++) {
+        release(holders[i]);
+    }
+}
+
 int main(int argc, char **argv)
 {
-    static const char *const loads[LOADS] = {"own", "fight", "pass"};
+    static const char *const loads[LOADS] = {"own", "fight", "pass", "beside"};
     static struct locker lockers[CLIENTS_MAX];
     const char *recipe = argc >= 6 ? argv[1] : "";
     while (argc >= 6 && load < LOADS && strcmp(argv[2], loads[load]) != 0) {
         load++;
     }
-    if (load == LOADS || (strcmp(recipe, "lease") != 0 && strcmp(recipe, "durable") != 0)) {
-        errx(2, "usage: client_locks_bench lease|durable own|fight|pass CLIENTS SECONDS PORT...");
+    bool is_plain = strcmp(recipe, "lease") == 0;
+    bool is_exclusive = is_plain || strcmp(recipe, "durable") == 0;
+    bool is_shared = strcmp(recipe, "shared") == 0;
+    if (load == LOADS || (is_exclusive ? load == LOAD_BESIDE : !is_shared || is_contended())) {
+        errx(2, "usage: client_locks_bench lease|durable own|fight|pass CLIENTS SECONDS PORT...\n"
+                "or: client_locks_bench shared own|beside CLIENTS SECONDS PORT...");
     }
     long count = strtol(argv[3], NULL, 10);
     double seconds = strtod(argv[4], NULL);
@@ -168,11 +197,16 @@ int main(int argc, char **argv)
         !(seconds > 0 && seconds <= 60)) {
         errx(2, "give 1 to %d clients (2 for pass), and at most 60 s", CLIENTS_MAX);
     }
-    lock_options[0] = strcmp(recipe, "durable") == 0 ? "durable" : NULL;
+    lock_options[0] = is_plain ? NULL : recipe;
+    lock_options[1] = is_shared ? "ttl=10m" : NULL; /* so that no holder renews during the run */
     for (int i = 0; i < count; i++) {
         open_locker(&lockers[i], i, argv + 5, argc - 5);
     }
-    measure(lockers, count, seconds);
+    if (load == LOAD_BESIDE) {
+        measure_beside_holders(lockers, count, seconds);
+    } else {
+        measure(lockers, count, seconds);
+    }
     for (int i = 0; i < count; i++) {
         tn_client_close(lockers[i].client);
     }

@@ -23,16 +23,16 @@ import peer_servers
 import rows
 import tables
 from distant_relay import distant
-from measurements import PROGRAMS
+from measurements import LOCKS, PROGRAMS
 from servers import Certificates, Servers, cluster
 
-LOCKS = cluster.BUILD / "bench/client_locks_bench"
 VALUES = cluster.BUILD / "bench/client_values_bench"
 PUTS = cluster.BUILD / "bench/client_puts_bench"
 TARGETS = (*etcd.TARGETS, LOCKS.name, PUTS.name, VALUES.name, blocking.PROGRAM.name)
 PLAN = rows.Plan(rounds=5, seconds=1)
 ROUND_TRIP_SECONDS = 0.010
-CONTENDERS = 4
+LISTED_LOCKS = 10
+OTHER_KEYS = 220_000
 LOG_VALUES = 6000  # in the warm-up, and again in the measurement: about nine checkpoints
 LOG_STATE_BYTES = 1000
 LOG_SECONDS_MAX = 60
@@ -49,6 +49,8 @@ class Row(NamedTuple):
 ROWS = (
     Row("lease_us", "C: plain lock and unlock"),
     Row("durable_us", "C: durable lock and unlock"),
+    Row("shared", "C: a shared durable lock, beside 1,000 holders ÷ alone", 1.30),
+    Row("list_locks", "`tenure locks`, with {other_keys:,} other keys ÷ without", 2.00),
     Row("lease_tls", "C: a contended plain lock, all processor time with mTLS ÷ without", 1.40),
     Row("durable_tls", "C: the same for a durable lock", 1.40),
     Row("distant_put_us", "C: puts in a row, with a round trip of 10 ms to the member"),
@@ -85,13 +87,17 @@ def run(build: pathlib.Path, program: pathlib.Path, *words: object,
     return result
 
 
-def time_tool_puts(build: pathlib.Path, port: int, seconds: float) -> float:
+def run_tool(build: pathlib.Path, endpoint: str, *words: str) -> str:
+    return subprocess.check_output([build / "bin/tenure", *words], text=True,
+                                   env=cluster.environment(TENURE_ENDPOINTS=endpoint))
+
+
+def time_tool(build: pathlib.Path, endpoint: str, seconds: float, *words: str) -> float:
     """The median of a run, in microseconds."""
     times: list[float] = []
     while sum(times) < seconds:
         start = time.monotonic()
-        subprocess.run([build / "bin/tenure", "put", "/puts", "value"], check=True,
-                       env=cluster.environment(TENURE_ENDPOINTS=f"127.0.0.1:{port}"))
+        run_tool(build, endpoint, *words)
         times.append(time.monotonic() - start)
     return statistics.median(times) * 1e6
 
@@ -101,7 +107,7 @@ def measure_puts(build: pathlib.Path, port: int, seconds: float) -> dict[str, fl
         far = run(build, PUTS, f"127.0.0.1:{relay}", seconds)
     return {"distant_put_us": far["mean_us"],
             "near_put_us": run(build, PUTS, f"127.0.0.1:{port}", seconds)["mean_us"],
-            "tool_put_us": time_tool_puts(build, port, seconds)}
+            "tool_put_us": time_tool(build, f"127.0.0.1:{port}", seconds, "put", "/puts", "value")}
 
 
 def measure_client(folder: pathlib.Path, builds: Builds, plan: rows.Plan,
@@ -117,6 +123,11 @@ def measure_client(folder: pathlib.Path, builds: Builds, plan: rows.Plan,
         for side in turns(list(builds), plan.rounds):
             add(figures, side, measure_puts(builds[side], ports[side][0], plan.seconds / 2))
         for side in turns(list(builds), plan.rounds):
+            alone, beside = (
+                run(builds[side], LOCKS, "shared", load, 1, plan.seconds / 2, *ports[side])
+                for load in ("own", "beside"))
+            add(figures, side, {"shared": beside["median_us"] / alone["median_us"]})
+        for side in turns(list(builds), plan.rounds):
             endpoints = ",".join(f"127.0.0.1:{port}" for port in ports[side])
             add(figures, side, run(builds[side], VALUES, endpoints))
     finally:
@@ -130,12 +141,38 @@ def time_contended_lock(build: pathlib.Path, members: Servers, recipe: str,
         clients = resource.getrusage(resource.RUSAGE_CHILDREN)
         return clients.ru_utime + clients.ru_stime + members.seconds()
 
-    tls = members.tls
-    files = {"TENURE_CA": tls.ca, "TENURE_CERT": tls.cert, "TENURE_KEY": tls.key} if tls else {}
-    ports = [host.rpartition(":")[2] for host in members.hosts]
     before = spent()
-    count = run(build, LOCKS, recipe, "fight", CONTENDERS, seconds, *ports, **files)["count"]
+    count = run(build, LOCKS, recipe, "fight", rows.CONTENDERS, seconds, *members.ports(),
+                **members.tls_variables())["count"]
     return (spent() - before) / count
+
+
+def start_members(stack: contextlib.ExitStack, build: pathlib.Path, folder: pathlib.Path,
+                  tls: Certificates | None = None) -> Servers:
+    members = Servers(str(build / "bin/tenured"), pathlib.Path(tempfile.mkdtemp(dir=folder)), 3,
+                      tls)
+    stack.callback(members.remove)
+    return members
+
+
+def measure_lock_lists(folder: pathlib.Path, builds: Builds, plan: rows.Plan,
+                       figures: rows.Figures) -> None:
+    names = [f"listed-{number}" for number in range(LISTED_LOCKS)]
+    for side, build in builds.items():
+        with contextlib.ExitStack() as stack:
+            clusters = [start_members(stack, build, folder) for _ in range(2)]
+            clusters[1].fill(plan.sized(OTHER_KEYS))
+            leaders = [members.hosts[members.leader()] for members in clusters]
+            for leader in leaders:
+                for name in names:
+                    run_tool(build, leader, "lock", "--durable", "--detach", "--ttl", "1h", name)
+                listed = run_tool(build, leader, "locks")
+                if not all(name in listed for name in names):
+                    raise RuntimeError(f"`tenure locks` has left out a lock: {listed}")
+            for _ in range(plan.rounds):
+                empty, full = (time_tool(build, leader, plan.seconds / 2, "locks")
+                               for leader in leaders)
+                add(figures, side, {"list_locks": full / empty})
 
 
 def measure_tls(folder: pathlib.Path, builds: Builds, plan: rows.Plan,
@@ -143,11 +180,7 @@ def measure_tls(folder: pathlib.Path, builds: Builds, plan: rows.Plan,
     certificates = Certificates(pathlib.Path(tempfile.mkdtemp(dir=folder)))
     for side, build in builds.items():
         with contextlib.ExitStack() as stack:
-            clusters = []
-            for tls in (None, certificates):
-                clusters.append(Servers(str(build / "bin/tenured"),
-                                        pathlib.Path(tempfile.mkdtemp(dir=folder)), 3, tls))
-                stack.callback(clusters[-1].remove)
+            clusters = [start_members(stack, build, folder, tls) for tls in (None, certificates)]
             for members in clusters:  # this waits until they grant locks
                 time_contended_lock(build, members, "lease", plan.seconds / 10)
             for recipe in ("lease", "durable") * plan.rounds:
@@ -221,14 +254,15 @@ def main() -> None:
     figures: rows.Figures = {}
     with tempfile.TemporaryDirectory(prefix="costs-") as folder:
         measure_client(pathlib.Path(folder), builds, plan, figures)
+        measure_lock_lists(pathlib.Path(folder), builds, plan, figures)
         measure_tls(pathlib.Path(folder), builds, plan, figures)
         measure_snapshots(pathlib.Path(folder), builds, plan, figures)
     measure_log(builds, plan, figures)
     print(f"Measured on {etcd.machine()}.\n")
     print(tables.table(
         ["load", "this build", *(["the other build", "ratio"] if options.other else []), "target"],
-        [[row.title.format(keys=plan.sized(rows.LARGE_KEYS)), *cells(row, figures)]
-         for row in ROWS]))
+        [[row.title.format(keys=plan.sized(rows.LARGE_KEYS), other_keys=plan.sized(OTHER_KEYS)),
+          *cells(row, figures)] for row in ROWS]))
 
 
 if __name__ == "__main__":

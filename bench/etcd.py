@@ -3,7 +3,7 @@
 
 Prints the tables of performance.md, which has the method, and of sizing.md. With --write it
 updates results.json, those pages and the README's picture. Needs `tools/unpack.sh etcd-bookworm`
-and `etcd-trixie`, etcdctl, curl, 6 GiB of memory and 6 GiB on the disk.
+and `etcd-trixie`, etcdctl, curl, python3-etcd3, 6 GiB of memory and 6 GiB on the disk.
 """
 import argparse
 import dataclasses
@@ -22,13 +22,14 @@ import publish
 import results
 import rows
 import tables
-from measurements import PROGRAMS, ROWS, Run
+from measurements import LOCKS, PROGRAMS, ROWS, Run
 from servers import ROOT, cluster
 
 # The rows that --write has measured. A repeated command goes on from there.
 PROGRESS = cluster.BUILD / "bench" / "etcd.partial.json"
 RESULTS = cluster.BUILD / "bench" / "etcd.json"
 TARGETS = ("program_tenured", "program_tenure")
+CLIENT_TARGETS = ("python_client", LOCKS.name)
 BUSY_CORES_MAX = 0.3
 
 
@@ -142,7 +143,12 @@ def parse_options() -> argparse.Namespace:
 
 def main() -> int:
     options = parse_options()
-    commit = prepare_writing(tables.BESIDE_ETCD, TARGETS) if options.write else "(not checked)"
+    if options.write:
+        commit = prepare_writing(tables.BESIDE_ETCD, TARGETS + CLIENT_TARGETS)
+    else:
+        commit = "(not checked)"
+        subprocess.run(["cmake", "--build", cluster.BUILD, "--target", *TARGETS, *CLIENT_TARGETS],
+                       check=True)
     versions = {side: version_of(side) for side in rows.SIDES} | {"tenure": tenure_version()}
     origin = tables.Origin(commit, machine(), versions, options.plan)
     figures = load_progress(origin) if options.write else {}

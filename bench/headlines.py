@@ -15,9 +15,10 @@ TITLE = "How many times better tenure is than etcd, ZooKeeper and libraft"
 NOTE = ("A higher rate, or a lower time or size, on a logarithmic scale. All rows that tenure "
         "loses in a local network are shown.")
 KEYS = ("put-1/median_us", "put-256-shared/per_second", "lock-1/median_us", "range-1/median_us",
-        "watch-1/events_per_second", "failover/pause_us", "lost-machine/pause_us",
-        "kubernetes/p99_us", "size/memory_bytes", "size/snapshot_us", "size/start_us",
-        "fight/per_second", "pass/median_us", "log/median_us", "log/flight_per_second")
+        "watch-1/events_per_second", "lock-fight/per_second", "python-get/mean_us",
+        "failover/pause_us", "lost-machine/pause_us", "kubernetes/p99_us", "size/memory_bytes",
+        "size/snapshot_us", "size/start_us", "fight/per_second", "pass/median_us", "log/median_us",
+        "log/flight_per_second")
 REDIS_KEY = "replicated/median_us"
 
 
@@ -32,19 +33,20 @@ def group(title: str, figures: rows.Figures, lines: list[rows.Line]) -> picture.
 
 def etcd_groups(runs: list[results.Run]) -> list[picture.Group]:
     origin, figures = runs[0].origin, results.figures_of(runs)
-    typical = statistics.median(tables.advantage(figures, line) for line in rows.CLUSTER_LINES)
+    lines = tables.measured(figures, rows.CLUSTER_LINES)
+    typical = statistics.median(tables.advantage(figures, line) for line in lines)
     return [group(f"Beside the better of etcd {origin.versions['bookworm']} and "
                   f"{origin.versions['trixie']}, with three members. The median of all "
-                  f"{len(rows.CLUSTER_LINES)} rows is {tables.digits(typical, 2)}",
-                  figures, list(rows.CLUSTER_LINES)),
+                  f"{len(lines)} rows is {tables.digits(typical, 2)}", figures, lines),
             group(f"Beside etcd, one member with {origin.plan.sized(rows.LARGE_KEYS):,} keys",
-                  figures, list(rows.LARGE_LINES))]
+                  figures, tables.measured(figures, rows.LARGE_LINES))]
 
 
 def peer_groups(runs: list[results.Run]) -> list[picture.Group]:
     figures = results.figures_of(runs)
+    lines = tables.measured(figures, peer_rows.LINES)
     return [group(f"Beside {runs[0].origin.versions[peer]}", figures,
-                  [line for line in peer_rows.measured_lines(figures) if line.sides[1] == peer])
+                  [line for line in lines if line.sides[1] == peer])
             for peer in ("zookeeper", "libraft")]
 
 

@@ -15,15 +15,21 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 import rows
-from calls import field
-from servers import END, FIRST, Certificates, Servers, beside, cluster, result_of
+from calls import Connection, field, fields
+from servers import END, FIRST, ROOT, Certificates, Servers, beside, cluster, result_of
 
 PROGRAMS: dict[str, str] = {
     "tenure": cluster.TENURED,
     **{side: str(cluster.UNPACKED / f"etcd-{side}" / "etcd") for side in rows.SIDES[1:]}}
+LOCKS = cluster.BUILD / "bench/client_locks_bench"
+PYTHON_LOADS = ROOT / "bench/python_loads.py"
+SYSTEM_PYTHON = "/usr/bin/python3"  # it sees Debian's python3-etcd3
 FAILOVER_PUT_SECONDS = 0.005
+ELECTION_SECONDS = 1  # each side's election timeout, and a multiple of its renewal cycle
+REJOIN_SECONDS = 1  # after this, a member that has restarted is a full voter again
 Sides = dict[str, Servers]
 
 
@@ -92,14 +98,63 @@ def plain_load(load: rows.Load, run: Run) -> None:
             run.add(figure, side, result[figure])
 
 
-def pause_seconds(servers: Servers, leader: int, fault: signal.Signals) -> float:
-    """Signals the leader, and sends puts to the others until one succeeds. No put waits for an
-    earlier one, because a put that was forwarded to the dead leader may hang for seconds."""
+def service_locks_per_second(servers: Servers, seconds: float) -> float:
+    """Clients fight for one name through the service Lock. Each keeps a connection and a lease."""
+    def lock_once(connection: Connection, lease: int) -> None:
+        answer = connection.call("Lock/Lock", field(1, b"fight") + field(2, lease))
+        key, = (inner for number, _, inner in fields(answer) if number == 2)
+        connection.call("Lock/Unlock", field(1, key))
+
+    def fight(connection: Connection, lease: int) -> int:
+        count = 0
+        while time.monotonic() < begun + seconds:
+            lock_once(connection, lease)
+            count += 1
+        return count
+
+    leases = servers.grant(rows.CONTENDERS)
+    with contextlib.ExitStack() as stack, ThreadPoolExecutor(len(leases)) as pool:
+        connections = [
+            stack.enter_context(contextlib.closing(servers.connect(i % len(servers.hosts))))
+            for i in range(len(leases))]
+        begun = time.monotonic()
+        rate = sum(pool.map(fight, connections, leases)) / (time.monotonic() - begun)
+    return rate
+
+
+def lock_fight(run: Run) -> None:
+    for side, servers in run.turns(run.shared_clusters()):
+        if side == "tenure":
+            rate = result_of([str(LOCKS), "durable", "fight", str(rows.CONTENDERS),
+                              str(run.plan.seconds), *servers.ports()],
+                             **servers.tls_variables())["per_second"]
+        else:
+            rate = service_locks_per_second(servers, run.plan.seconds)
+        run.add("per_second", side, rate)
+
+
+def python_get(run: Run) -> None:
+    for side, servers in run.turns(run.shared_clusters()):
+        result = result_of(
+            [SYSTEM_PYTHON, "-B", str(PYTHON_LOADS), "tenure" if side == "tenure" else "etcd3",
+             "get", str(run.plan.seconds), servers.hosts[servers.leader()]],
+            PYTHONPATH=str(ROOT / "python"), **servers.tls_variables())
+        run.add("mean_us", side, 1e6 * result["seconds"])
+
+
+def pause_seconds(servers: Servers, leader: int, fault: signal.Signals,
+                  wait: Callable[[], None] = lambda: None) -> float:
+    """Connects, waits, signals the leader, and sends puts to the others until one succeeds. No put
+    waits for an earlier one, because a put that was forwarded to the dead leader may hang."""
     with contextlib.ExitStack() as stack:
         connections = [stack.enter_context(contextlib.closing(servers.connect(i)))
                        for i in range(len(servers.hosts)) if i != leader]
+        wait()
         begun = due = time.monotonic()
-        servers.processes[leader].send_signal(fault)
+        if fault == signal.SIGSTOP:
+            cluster.freeze(servers.processes[leader])  # or a thread could still commit a put
+        else:
+            servers.processes[leader].send_signal(fault)
         targets = itertools.cycle(connections)
         while (now := time.monotonic()) < begun + 60:
             if now >= due:
@@ -114,24 +169,36 @@ def pause_seconds(servers: Servers, leader: int, fault: signal.Signals) -> float
     raise RuntimeError(f"{servers.store.program}: no put has succeeded within a minute")
 
 
-def measure_pauses(run: Run, fault: signal.Signals) -> None:
-    for side, servers in run.turns(run.shared_clusters()):
-        time.sleep(1)  # the member that was killed last must be a full voter again
-        leader = servers.leader()
-        run.add("pause_us", side, 1e6 * pause_seconds(servers, leader, fault))
-        servers.store.kill(leader)
-        servers.store.start(leader)
-        servers.wait_until_ready()
+def measure_pauses(run: Run, fault: signal.Signals, count: int, keys: int = 0) -> None:
+    """A leader's timers begin with its election, so each fault is timed from the end of the pause
+    before it. The first pause only sets that clock. One cluster runs at a time, to save memory."""
+    for side in rows.SIDES:
+        servers = run.start(3, (side,))[side]
+        servers.fill(keys, rows.FAILOVER_VALUE_BYTES)
+        elected = time.monotonic()
+        for number in range(count + 1):
+            time.sleep(REJOIN_SECONDS)
+            leader = servers.leader()
+            moment = elected + ELECTION_SECONDS * number / count
+            seconds = pause_seconds(servers, leader, fault, lambda: time.sleep(
+                (moment - time.monotonic()) % ELECTION_SECONDS))
+            elected = time.monotonic()
+            if number > 0:
+                run.add("pause_us", side, 1e6 * seconds)
+            servers.store.kill(leader)
+            servers.store.start(leader)
+            servers.wait_until_ready()
+            servers.rest(0.1)
 
 
 def failover(run: Run) -> None:
-    measure_pauses(run, signal.SIGKILL)
+    measure_pauses(run, signal.SIGKILL, run.plan.kills, run.plan.sized(rows.FAILOVER_KEYS))
 
 
 def lost_machine(run: Run) -> None:
     """A stopped process is silent like a lost machine: it closes no connection, and nothing reports
     its end."""
-    measure_pauses(run, signal.SIGSTOP)
+    measure_pauses(run, signal.SIGSTOP, run.plan.freezes)
 
 
 def read_loop(servers: Servers, host: str, pause: int) -> list[str]:
@@ -274,5 +341,5 @@ def sizing_rates(run: Run) -> None:
 ROWS: dict[str, Callable[[Run], None]] = {
     **{name: functools.partial(plain_load, load) for name, load in rows.LOADS.items()},
     **{row.__name__.replace("_", "-"): row for row in (
-        failover, lost_machine, put_beside_scan, put_beside_kubernetes, kubernetes, get_prefix,
-        size, sizing_stores, sizing_rates)}}
+        lock_fight, python_get, failover, lost_machine, put_beside_scan, put_beside_kubernetes,
+        kubernetes, get_prefix, size, sizing_stores, sizing_rates)}}

@@ -64,11 +64,6 @@ LINES = (
 )
 
 
-def measured_lines(figures: rows.Figures) -> list[rows.Line]:
-    """A line that is newer than the stored results is left out."""
-    return [line for line in LINES if line.sides[0] in figures.get(line.key, {})]
-
-
 def source(origin: tables.Origin) -> str:
     return (f"Measured at commit {origin.commit} (version {origin.versions['tenure']}), on "
             f"{origin.machine}.\nAll processes share this machine, and use no TLS.")
@@ -80,7 +75,8 @@ def comparison(origin: tables.Origin, figures: rows.Figures) -> str:
         ["load", "peer", "tenure", "the peer", "advantage"],
         [[line.label, origin.versions[line.sides[1]],
           *(tables.cell(figures, line.key, side) for side in line.sides),
-          tables.advantage_cell(figures, line)] for line in measured_lines(figures)])
+          tables.advantage_cell(figures, line)]
+         for line in tables.measured(figures, LINES)])
 
 
 def texts(origin: tables.Origin, figures: rows.Figures) -> dict[str, str]:

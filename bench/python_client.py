@@ -5,6 +5,7 @@ performance.md has the method. Needs `tools/setup.sh bench-python`, `tools/unpac
 and git's history. TN_BUILD_DIR names another build folder than build/.
 """
 import argparse
+import json
 import pathlib
 import statistics
 import subprocess
@@ -17,12 +18,11 @@ import peer_servers
 import tables
 from client import LOAD, busiest_percent
 from costs import spread
-from measurements import PROGRAMS
+from measurements import PROGRAMS, PYTHON_LOADS
 from python_loads import TTL
 from servers import ROOT, Servers, cluster
 
 TARGETS = ("program_tenured", "program_tenure", "python_client", "client_load_bench")
-LOADS = ROOT / "bench/python_loads.py"
 PURE_COMMIT = "c5494913"  # the last release whose client was pure Python
 OWN, ETCD3, REDIS, PURE, C = "tenure", "python3-etcd3", "redis-py", "tenure 0.9.0", "the C client"
 
@@ -66,10 +66,12 @@ def start_sides(folder: pathlib.Path) -> dict[str, Side]:
 def measure(side: Side, load: str, seconds: float) -> float:
     """Returns the client's processor seconds for one unit of the load."""
     command = ([str(LOAD), load] if side.library == "c" else
-               [sys.executable, "-B", str(LOADS), side.library, load, str(seconds), side.endpoints])
+               [sys.executable, "-B", str(PYTHON_LOADS), side.library, load, str(seconds),
+                side.endpoints])
     environment = cluster.environment(PYTHONPATH=side.modules, TENURE_ENDPOINTS=side.endpoints)
     if load != "registrations":
-        return float(subprocess.check_output(command, env=environment, timeout=600))
+        output = subprocess.check_output(command, env=environment, timeout=600)
+        return float(json.loads(output)["processor_seconds"])
     with subprocess.Popen(command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                           text=True) as service:
         if service.stdout is None or not service.stdout.readline():

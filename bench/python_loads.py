@@ -1,13 +1,15 @@
-"""The loads of python_client.py. Each runs in a process of its own, with one client library.
+"""The loads of python_client.py and etcd.py. Each runs in its own process, with one client library.
 
 Usage: python_loads.py tenure|etcd3|redis LOAD SECONDS HOST:PORT[,...]
 
-Prints the process's processor seconds for one unit of the load. The load `registrations` prints
-their number instead, and keeps them until the end of the standard input.
+Prints the seconds and the processor seconds for one unit of the load, as JSON. The load
+`registrations` prints their number instead, and keeps them until the end of the standard input.
+TENURE_CA, TENURE_CERT and TENURE_KEY turn mTLS on, also for etcd3.
 """
 import asyncio
 import importlib
 import itertools
+import json
 import os
 import sys
 import time
@@ -28,10 +30,13 @@ Step = Callable[[], int]  # does some work, and returns the number of its units
 
 def connect(library: str, endpoints: str) -> Any:
     module = importlib.import_module(library)
+    ca, cert, key = (os.environ.get(f"TENURE_{name}") for name in ("CA", "CERT", "KEY"))
     if library == "tenure":
-        return module.Client(endpoints, timeout=PATIENCE)
+        return module.Client(endpoints, ca=ca, certificate=cert, key=key, timeout=PATIENCE)
     host, port = endpoints.split(",")[0].split(":")
-    return (module.client if library == "etcd3" else module.Redis)(host, int(port))
+    if library == "etcd3":
+        return module.client(host, int(port), ca_cert=ca, cert_cert=cert, cert_key=key)
+    return module.Redis(host, int(port))
 
 
 def gets(client: Any, library: str, value: bytes) -> Step:
@@ -96,12 +101,13 @@ def step_of(library: str, load: str, endpoints: str) -> Step:
     return loads[load]()
 
 
-def seconds_per_unit(step: Step, seconds: float) -> float:
+def seconds_per_unit(step: Step, seconds: float) -> dict[str, float]:
     step()  # opens the connections
-    units, used, until = 0, time.process_time(), time.monotonic() + seconds
-    while units == 0 or time.monotonic() < until:
+    units, used, begun = 0, time.process_time(), time.monotonic()
+    while units == 0 or time.monotonic() < begun + seconds:
         units += step()
-    return (time.process_time() - used) / units
+    return {"seconds": (time.monotonic() - begun) / units,
+            "processor_seconds": (time.process_time() - used) / units}
 
 
 def keep_registrations(client: Any) -> None:
@@ -121,7 +127,7 @@ def main() -> None:
     if load == "registrations":
         keep_registrations(connect(library, endpoints))
     else:
-        print(seconds_per_unit(step_of(library, load, endpoints), float(seconds)))
+        print(json.dumps(seconds_per_unit(step_of(library, load, endpoints), float(seconds))))
 
 
 if __name__ == "__main__":

@@ -6,6 +6,9 @@ import dataclasses
 
 SIDES = ("tenure", "bookworm", "trixie")  # tenured, and the etcd of Debian 12 and of Debian 13
 VALUE_BYTES = 256
+CONTENDERS = 4
+FAILOVER_KEYS = 50_000
+FAILOVER_VALUE_BYTES = 10_000
 SCANNED_KEYS = 100_000
 LISTED_OBJECTS = 5000
 HEARTBEATS_PER_SECOND = 1000
@@ -42,6 +45,15 @@ class Plan:
     def background_seconds(self) -> float:
         """The length of a round with a background load. It must fit several long reads."""
         return 2 * self.seconds
+
+    @property
+    def kills(self) -> int:
+        return 3 * self.rounds
+
+    @property
+    def freezes(self) -> int:
+        """17 by default: a prime, so that no two fall on the same phase of a renewal cycle."""
+        return 6 * self.rounds - 1
 
     @property
     def sizing_seconds(self) -> float:
@@ -116,7 +128,14 @@ class Line:
 CLUSTER_LINES = (
     *(Line(f"{row}/{figure}", f"{load.label()}: {FIGURES[figure]}")
       for row, load in LOADS.items() for figure in load.figures),
-    Line("failover/pause_us", "from `kill -9` of the leader until a put succeeds"),
+    Line("lock-fight/per_second",
+         f"{CONTENDERS} clients fight for a durable lock, with mTLS, through tenure's C client or "
+         "etcd's service `Lock`: locks"),
+    Line("python-get/mean_us", "get of 100 bytes in Python, through tenure's client or "
+         "python3-etcd3: mean latency"),
+    Line("failover/pause_us",
+         "from `kill -9` of the leader until a put succeeds, with "
+         f"{FAILOVER_KEYS * FAILOVER_VALUE_BYTES // 1_000_000} MB in the store"),
     Line("lost-machine/pause_us", "from the loss of the leader's machine until a put succeeds"),
     Line("put-beside-scan/p99_us",
          f"put, 1 client, while another reads {SCANNED_KEYS:,} keys in a loop: 99th percentile"),

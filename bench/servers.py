@@ -78,6 +78,14 @@ class Servers:
         tls = self.tls
         return [ca_option, tls.ca, "--cert", tls.cert, "--key", tls.key] if tls else []
 
+    def tls_variables(self) -> dict[str, str]:
+        """The same for tenure's client libraries, as environment variables."""
+        tls = self.tls
+        return {"TENURE_CA": tls.ca, "TENURE_CERT": tls.cert, "TENURE_KEY": tls.key} if tls else {}
+
+    def ports(self) -> list[str]:
+        return [host.rpartition(":")[2] for host in self.hosts]
+
     def call(self, index: int, method: str, message: bytes = b"") -> bytes:
         """One call to a member, over a new connection."""
         with contextlib.closing(self.connect(index)) as connection:
@@ -269,9 +277,9 @@ def beside(command: list[str]) -> Iterator[None]:
         process.wait()
 
 
-def result_of(command: list[str]) -> Any:
+def result_of(command: list[str], **variables: str) -> Any:
     """The JSON object in the last line of a program."""
-    status, out, err = cluster.run(command, 1800)
+    status, out, err = cluster.run(command, 1800, env=cluster.environment(**variables))
     if status != 0:
         raise RuntimeError(err)
     return json.loads(out.splitlines()[-1])

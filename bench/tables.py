@@ -2,7 +2,7 @@
 import dataclasses
 import math
 import statistics
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 
 import rows
 
@@ -44,6 +44,11 @@ def unit_of(key: str, value: float) -> tuple[float, str]:
     if key.endswith("_bytes"):
         return 1 << 20, " MiB"
     return 1, " %" if key.endswith("_percent") else "/s"
+
+
+def measured(figures: rows.Figures, lines: Iterable[rows.Line]) -> list[rows.Line]:
+    """A line that is newer than the stored results is left out."""
+    return [line for line in lines if line.sides[0] in figures.get(line.key, {})]
 
 
 def median_of(figures: rows.Figures, key: str, side: str) -> float:
@@ -93,7 +98,7 @@ def comparison(origin: Origin, figures: rows.Figures, what: str,
         [line.label, *(cell(figures, line.key, side) if side in line.sides else "–"
                        for side in rows.SIDES),
          advantage_cell(figures, line), f"`{line.key.partition('/')[0]}`"]
-        for line in lines])
+        for line in measured(figures, lines)])
 
 
 def source(origin: Origin) -> str:
@@ -106,7 +111,8 @@ def etcd(origin: Origin, figures: rows.Figures) -> str:
     plan = origin.plan
     return "\n\n".join((
         f"{source(origin)}\nA figure with a range in brackets is the median of {plan.rounds} "
-        f"rounds. A round of a load lasts {plan.seconds:g} s, with a second load "
+        f"rounds, or of {plan.kills} kills or {plan.freezes} freezes of the leader. "
+        f"A round of a load lasts {plan.seconds:g} s, with a second load "
         f"{plan.background_seconds:g} s.\nThe load of Kubernetes lasts "
         f"{plan.kubernetes_seconds:g} s. Values have {rows.VALUE_BYTES} bytes unless a row gives "
         "another size.",

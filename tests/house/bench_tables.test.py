@@ -207,6 +207,20 @@ def check_single_rows(root, origin):
                 "were measured" not in files_of(root)[PERFORMANCE])
 
 
+def check_new_row(root, origin):
+    def places():
+        return ("`python-get` |" in files_of(root)[PERFORMANCE],
+                any("in Python" in label for label in bars_of(root)))
+
+    origin = dataclasses.replace(origin, commit=publish.clean_commit(root))
+    figures = made_up_figures()
+    new = {"python-get/mean_us": figures.pop("python-get/mean_us")}
+    publish.write(root, origin, figures, tables.BESIDE_ETCD)
+    suite.check("a_row_without_figures_is_left_out", places() == (False, False), places())
+    publish.write(root, origin, new, tables.BESIDE_ETCD, is_partial=True)
+    suite.check("a_new_row_can_be_measured_alone", places() == (True, True), places())
+
+
 def main(root):
     subprocess.run(["git", "init", "-q"], cwd=root, check=True)
     for folder in ("docs/reference", "docs/pictures", "bench"):
@@ -225,6 +239,7 @@ def main(root):
     check_picture(root)
     check_edits(root)
     check_single_rows(root, origin)
+    check_new_row(root, origin)
 
 
 cells = [tables.cell({"a_us": {"tenure": [value]}}, "a_us")
