@@ -4,19 +4,25 @@
 
 static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-#define NOTHING 64
-
-/* What a character of ASCII stands for. */
+/* What a character stands for. -1: nothing. */
 /* clang-format off */
-static const uint8_t values[128] = {
-    64, 64, 64, 64, 64, 64, 64, 64, 64, 64, 64, 64, 64, 64, 64, 64,
-    64, 64, 64, 64, 64, 64, 64, 64, 64, 64, 64, 64, 64, 64, 64, 64,
-    64, 64, 64, 64, 64, 64, 64, 64, 64, 64, 64, 62, 64, 62, 64, 63,
-    52, 53, 54, 55, 56, 57, 58, 59, 60, 61, 64, 64, 64, 64, 64, 64,
-    64,  0,  1,  2,  3,  4,  5,  6,  7,  8,  9, 10, 11, 12, 13, 14,
-    15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 64, 64, 64, 64, 63,
-    64, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40,
-    41, 42, 43, 44, 45, 46, 47, 48, 49, 50, 51, 64, 64, 64, 64, 64,
+static const int8_t values[256] = {
+    -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1,
+    -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1,
+    -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, 62, -1, 62, -1, 63,
+    52, 53, 54, 55, 56, 57, 58, 59, 60, 61, -1, -1, -1, -1, -1, -1,
+    -1,  0,  1,  2,  3,  4,  5,  6,  7,  8,  9, 10, 11, 12, 13, 14,
+    15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, -1, -1, -1, -1, 63,
+    -1, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40,
+    41, 42, 43, 44, 45, 46, 47, 48, 49, 50, 51, -1, -1, -1, -1, -1,
+    -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1,
+    -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1,
+    -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1,
+    -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1,
+    -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1,
+    -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1,
+    -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1,
+    -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1,
 };
 /* clang-format on */
 
@@ -53,14 +59,11 @@ char *tn__base64_encode(const uint8_t *bytes, size_t count, char *text)
 /* The 24 bits of four characters. `*faults` gets a bit if one of them is none of base64. */
 static inline uint32_t take_four(const char *text, uint32_t *faults)
 {
-    uint32_t characters;
-    memcpy(&characters, text, sizeof(characters));
-    uint32_t a = values[characters & 0x7f];
-    uint32_t b = values[characters >> 8 & 0x7f];
-    uint32_t c = values[characters >> 16 & 0x7f];
-    uint32_t d = values[characters >> 24 & 0x7f];
-    *faults |= (characters & 0x80808080) | ((a | b | c | d) & NOTHING);
-    return a << 18 | b << 12 | c << 6 | d;
+    const uint8_t *at = (const uint8_t *)text;
+    uint32_t bits = (uint32_t)values[at[0]] << 18 | (uint32_t)values[at[1]] << 12 |
+                    (uint32_t)values[at[2]] << 6 | (uint32_t)values[at[3]];
+    *faults |= bits >> 24;
+    return bits;
 }
 
 bool tn__base64_decode(const char *text, size_t length, uint8_t *bytes, size_t *count)
@@ -70,6 +73,12 @@ bool tn__base64_decode(const char *text, size_t length, uint8_t *bytes, size_t *
     }
     uint32_t faults = length % 4 == 1;
     uint8_t *at = bytes;
+    for (; length >= 12; length -= 8, text += 8, at += 6) {
+        uint64_t first = take_four(text, &faults);
+        uint64_t second = take_four(text + 4, &faults);
+        uint64_t bits = __builtin_bswap64(first << 40 | second << 16);
+        memcpy(at, &bits, sizeof(bits)); /* two more than are used: one store */
+    }
     for (; length >= 4; length -= 4, text += 4, at += 3) {
         uint32_t bits = take_four(text, &faults);
         at[0] = (uint8_t)(bits >> 16);

@@ -58,6 +58,23 @@ static void other_texts_are_refused(void **state)
     }
 }
 
+static void each_byte_is_judged_at_each_position(void **state)
+{
+    (void)state;
+    static const char valid[] =
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/-_";
+    for (size_t at = 0; at < 19; at++) {
+        for (int byte = 0; byte < 256; byte++) {
+            char text[] = "AAAAAAAAAAAAAAAAAAAA";
+            uint8_t decoded[15];
+            size_t count;
+            text[at] = (char)byte;
+            assert_int_equal(tn__base64_decode(text, 20, decoded, &count),
+                             memchr(valid, byte, strlen(valid)) != NULL);
+        }
+    }
+}
+
 static void bytes_of_all_lengths_come_back(void **state)
 {
     (void)state;
@@ -84,6 +101,7 @@ int main(void)
         cmocka_unit_test(the_examples_of_the_standard),
         cmocka_unit_test(both_alphabets_and_texts_without_padding_are_read),
         cmocka_unit_test(other_texts_are_refused),
+        cmocka_unit_test(each_byte_is_judged_at_each_position),
         cmocka_unit_test(bytes_of_all_lengths_come_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
