@@ -13,6 +13,7 @@
 #include "common/json/json_numbers.h"
 
 #define DEPTH_MAX 2048U
+#define SHORT_KEY_BYTES 32
 #define NO_CHARACTER UINT32_MAX
 
 enum dialect {
@@ -26,7 +27,9 @@ struct parser {
     const char *end;
     const char *expected; /* after a failure: what should stand at `at`. NULL: memory ran out */
     enum dialect dialect;
-    bool allows_zero; /* a string that is no key may have U+0000 */
+    bool allows_zero;           /* a string that is no key may have U+0000 */
+    struct tn__json_sink *sink; /* may be NULL */
+    bool is_in_sink;            /* the current field of the outermost object is the sink's */
 };
 
 static const char shorter_array[] = "an array with fewer items";
@@ -173,25 +176,62 @@ static json_t *parse_string(struct parser *parser)
     return string;
 }
 
+/* Read a usual key without an allocation. False: it needs parse_string(). */
+static bool parse_short_key(struct parser *parser, char name[SHORT_KEY_BYTES])
+{
+    const char *quote = tn__json_skip_literal_ascii(parser->at, parser->end);
+    if (quote == parser->end || *quote != '"' || quote - parser->at >= SHORT_KEY_BYTES) {
+        return false;
+    }
+    memcpy(name, parser->at, (size_t)(quote - parser->at));
+    name[quote - parser->at] = '\0';
+    parser->at = quote + 1;
+    return true;
+}
+
 /* ---- Values ---------------------------------------------------------------------------------- */
 
 static json_t *parse_value(struct parser *parser, uint32_t depth);
 
+static bool sink_item(struct parser *parser, uint32_t depth)
+{
+    const char *start = parser->at;
+    json_t *item = parse_value(parser, depth);
+    if (item == NULL) {
+        return false;
+    }
+    parser->sink->bytes += (size_t)(parser->at - start);
+    parser->sink->take(parser->sink->context, item);
+    json_decref(item);
+    return true;
+}
+
 /* Add the next item to an array or object. jansson's functions fail for the value NULL. */
 static bool parse_item(struct parser *parser, json_t *container, uint32_t depth)
 {
+    if (json_is_array(container) && depth == 2 && parser->is_in_sink) {
+        return sink_item(parser, depth);
+    }
     if (json_is_array(container)) {
         bool is_full =
             parser->dialect != DIALECT_ANSWER && json_array_size(container) == TN_STORE_TXN_OPS_MAX;
         json_t *item = is_full ? fail(parser, shorter_array) : parse_value(parser, depth);
         return json_array_append_new(container, item) == 0;
     }
-    json_t *key = accept_sign(parser, '"') ? parse_string(parser) : fail(parser, "a quoted key");
-    if (key == NULL) {
+    if (!accept_sign(parser, '"')) {
+        (void)fail(parser, "a quoted key");
         return false;
     }
-    const char *name = json_string_value(key);
-    bool has_zero = parser->allows_zero && strlen(name) != json_string_length(key);
+    char short_name[SHORT_KEY_BYTES];
+    json_t *key = NULL;
+    if (!parse_short_key(parser, short_name) && (key = parse_string(parser)) == NULL) {
+        return false;
+    }
+    const char *name = key != NULL ? json_string_value(key) : short_name;
+    if (depth == 1 && parser->sink != NULL) {
+        parser->is_in_sink = strcmp(name, parser->sink->field) == 0;
+    }
+    bool has_zero = key != NULL && strlen(name) != json_string_length(key);
     bool is_refused = parser->dialect == DIALECT_STRICT && json_object_get(container, name) != NULL;
     json_t *value = has_zero                   ? fail(parser, "a key without \\u0000")
                     : is_refused               ? fail(parser, "no duplicate key")
@@ -304,9 +344,16 @@ json_t *tn__json_load_strict(const char *text, size_t length, struct tn__json_fa
 
 json_t *tn__json_load_answer(const char *text, size_t length, size_t flags)
 {
+    return tn__json_load_with_sink(text, length, flags, NULL);
+}
+
+json_t *tn__json_load_with_sink(const char *text, size_t length, size_t flags,
+                                struct tn__json_sink *sink)
+{
     struct parser parser = {.at = text,
                             .end = text + length,
                             .dialect = DIALECT_ANSWER,
-                            .allows_zero = (flags & JSON_ALLOW_NUL) != 0};
+                            .allows_zero = (flags & JSON_ALLOW_NUL) != 0,
+                            .sink = sink};
     return parse_whole_text(&parser);
 }

@@ -28,4 +28,18 @@ json_t *tn__json_load_strict(const char *text, size_t length, struct tn__json_fa
  * is 0, or JSON_ALLOW_NUL: then a string that is no key may have U+0000. */
 json_t *tn__json_load_answer(const char *text, size_t length, size_t flags);
 
+/* Receives the items of an answer's long array one by one. Each item is freed before the next one
+ * is built, which costs a fraction of a tree with all of them. */
+struct tn__json_sink {
+    const char *field; /* of the outermost object */
+    /* `item` is borrowed. The text that follows it is not checked yet. */
+    void (*take)(void *context, json_t *item);
+    void *context;
+    size_t bytes; /* the parser adds the length of each item's text */
+};
+
+/* As tn__json_load_answer(), but the array sink->field stays empty. `sink` may be NULL. */
+json_t *tn__json_load_with_sink(const char *text, size_t length, size_t flags,
+                                struct tn__json_sink *sink);
+
 #endif

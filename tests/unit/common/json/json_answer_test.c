@@ -94,6 +94,18 @@ static void a_special_character_is_found_at_each_position(void **state)
     }
 }
 
+/* Short keys are read into a buffer on the stack. */
+static void a_key_may_have_any_length(void **state)
+{
+    (void)state;
+    for (int length = 1; length < 70; length++) {
+        char text[128];
+        snprintf(text, sizeof(text), "{\"%0*d\":1}", length, 7);
+        assert_true(is_accepted(text, 0));
+        assert_null(tn__json_load_answer(text, (size_t)length + 2, 0));
+    }
+}
+
 static void nesting_has_the_bound_of_jansson(void **state)
 {
     (void)state;
@@ -125,6 +137,32 @@ static void only_a_request_has_a_bound_on_arrays(void **state)
     json_decref(array);
 }
 
+static void keep_item(void *items, json_t *item)
+{
+    assert_int_equal(json_array_append(items, item), 0);
+}
+
+static void a_sink_gets_the_items_of_one_outermost_array(void **state)
+{
+    (void)state;
+    const char *text = "{\"a\":{\"k\":[1]},\"k\":[{\"k\":[2]},[3],45],\"b\":[6]}";
+    json_t *items = json_array();
+    struct tn__json_sink sink = {.field = "k", .take = keep_item, .context = items};
+    json_t *rest = tn__json_load_with_sink(text, strlen(text), 0, &sink);
+    json_t *expected =
+        json_loads("[[{\"k\":[2]},[3],45],{\"a\":{\"k\":[1]},\"k\":[],\"b\":[6]}]", 0, NULL);
+    assert_true(json_equal(items, json_array_get(expected, 0)));
+    assert_true(json_equal(rest, json_array_get(expected, 1)));
+    assert_int_equal(sink.bytes, strlen("{\"k\":[2]}[3]45"));
+
+    assert_int_equal(json_array_clear(items), 0);
+    assert_null(tn__json_load_with_sink(text, (size_t)(strstr(text, "3]") + 1 - text), 0, &sink));
+    assert_int_equal(json_array_size(items), 1);
+    json_decref(expected);
+    json_decref(rest);
+    json_decref(items);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -132,8 +170,10 @@ int main(void)
         cmocka_unit_test(what_jansson_refuses_is_no_answer),
         cmocka_unit_test(a_zero_character_needs_its_flag),
         cmocka_unit_test(a_special_character_is_found_at_each_position),
+        cmocka_unit_test(a_key_may_have_any_length),
         cmocka_unit_test(nesting_has_the_bound_of_jansson),
         cmocka_unit_test(only_a_request_has_a_bound_on_arrays),
+        cmocka_unit_test(a_sink_gets_the_items_of_one_outermost_array),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
