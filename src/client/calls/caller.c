@@ -148,10 +148,11 @@ enum tn__answer_verdict tn__caller_round(struct tn__caller *caller,
 
 /* ---- One request to one endpoint ------------------------------------------------------------- */
 
-int tn__call_decode(struct tn__http *node, const char *path, const struct tn__http_answer *got,
-                    struct tn__call_answer *answer)
+static int decode_answer(struct tn__http *node, const char *path, const struct tn__http_answer *got,
+                         struct tn__json_sink *sink, struct tn__call_answer *answer)
 {
-    json_t *json = tn__json_load_answer(got->body, got->body_bytes, JSON_ALLOW_NUL);
+    json_t *json = tn__json_load_with_sink(got->body, got->body_bytes, JSON_ALLOW_NUL,
+                                           got->status == 200 ? sink : NULL);
     free(got->body);
     *answer = (struct tn__call_answer){.status = got->status, .sent = got->sent};
     if (!tn__is_foreign_answer(path, got->status, json)) {
@@ -164,6 +165,12 @@ int tn__call_decode(struct tn__http *node, const char *path, const struct tn__ht
     tn__describe_foreign_answer(got->status, json, &why);
     json_decref(json);
     return TN_ERROR_MALFORMED;
+}
+
+int tn__call_decode(struct tn__http *node, const char *path, const struct tn__http_answer *got,
+                    struct tn__call_answer *answer)
+{
+    return decode_answer(node, path, got, NULL, answer);
 }
 
 bool tn__is_gateway_error(int result, const struct tn__call_answer *answer)
@@ -193,7 +200,7 @@ int tn__call_exchange(struct tn__http *node, const struct tn__call_request *requ
         return result;
     }
     answer->status = got.status;
-    return streams ? TN_OK : tn__call_decode(node, request->path, &got, answer);
+    return streams ? TN_OK : decode_answer(node, request->path, &got, request->sink, answer);
 }
 
 int tn__call_endpoint(struct tn__http *node, const char *method, const char *path, json_t *body,

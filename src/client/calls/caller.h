@@ -129,6 +129,7 @@ enum tn__answer_verdict tn__caller_round(struct tn__caller *caller,
  * the connection to it. Returns the new current one. */
 struct tn__http *tn__caller_pass_over(struct tn__caller *caller);
 
+struct tn__json_sink;
 struct tn__write_client;
 
 struct tn__call_request {
@@ -145,6 +146,9 @@ struct tn__call_request {
     /* After the status 200 the answer has no JSON, and the caller reads its lines from the current
      * endpoint. */
     bool is_stream;
+    /* Gets the items of an answer with the status 200; may be NULL. Only for tn__call_exchange(),
+     * because a repetition would deliver them again. */
+    struct tn__json_sink *sink;
     tn_time end; /* of the round; 0: after --timeout */
     /* The call's own limit, if it is later. Up to then a transfer goes on while its bytes move, and
      * a request that `is_once` gets a whole --timeout. */

@@ -20,7 +20,7 @@ json_int_t tn__page_next_limit(const struct tn__page *page, const json_t *answer
 {
     const json_t *pair;
     size_t i;
-    size_t bytes = 1;
+    size_t bytes = 1 + (page->sink != NULL ? page->sink->bytes : 0);
     json_array_foreach(json_object_get(answer, "kvs"), i, pair)
     {
         bytes += strlen(tn__json_text(pair, "key", "")) + strlen(tn__json_text(pair, "value", ""));
@@ -55,8 +55,12 @@ bool tn__page_try(struct tn__caller *caller, struct tn__page *page, struct tn__c
         tn_time deadline = tn__http_share(tn__smaller(round_end, end), caller->nodes_count);
         tn__http_extend(node, deadline, end);
         node->body_bytes_max = PAGE_BYTES_MAX;
-        result = tn__call_endpoint(node, "POST", "/v3/kv/range", tn__page_request(page), deadline,
-                                   answer);
+        const struct tn__call_request request = {.method = "POST",
+                                                 .path = "/v3/kv/range",
+                                                 .body = tn__page_request(page),
+                                                 .sink = page->sink};
+        result = tn__call_exchange(node, &request, deadline, answer);
+        json_decref(request.body);
         (void)tn__http_end_extension(node);
         node->body_bytes_max = TN_HTTP_BODY_BYTES_MAX;
         if (result == TN_OK && answer->status == 200) {

@@ -3,6 +3,7 @@
 #define TN_CLIENT_PAGES_H
 
 #include "client/calls/caller.h"
+#include "common/json/json_load.h"
 
 #define TN_PAGE_PAIRS_FIRST 100
 
@@ -12,6 +13,9 @@ struct tn__page {
     json_int_t limit;            /* of pairs */
     struct tn__json_bytes after; /* the last key of the page before; .at NULL: there is none */
     tn_time end;                 /* the call's own limit; 0: --timeout for each try */
+    /* NULL, or it gets the pairs of tn__page_try() in place of the answer. A try that fails may
+     * have delivered some. */
+    struct tn__json_sink *sink;
 };
 
 /* NULL: out of memory. */

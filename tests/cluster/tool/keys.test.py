@@ -8,6 +8,8 @@ Both must give the same answers, because the commands use nothing but etcd's JSO
 import base64
 import contextlib
 import fcntl
+import http.client
+import http.server
 import json
 import os
 import pathlib
@@ -53,6 +55,34 @@ class Store:
         got, said, complained = self.run(*words, typed=typed)
         suite.check(f"{self.name}: {name}", got == status and said == out and err in complained,
                     f"status {got}, not {status}\nstdout: {said!r}\nstderr: {complained}")
+
+
+@contextlib.contextmanager
+def proxied(store, before=lambda path, body: None, after=lambda answer: answer):
+    """The store behind a proxy. `before` runs ahead of each request, and `after` edits answers."""
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def forward(self):
+            body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            before(self.path, body)
+            server = http.client.HTTPConnection(store.endpoints.split("//")[-1],
+                                                timeout=cluster.PATIENCE)
+            with contextlib.closing(server):
+                server.request(self.command, self.path, body, dict(self.headers))
+                response = server.getresponse()
+                answer = after(response.read())
+            self.send_response(response.status)
+            self.end_headers()
+            self.wfile.write(answer)
+
+        do_GET = do_POST = forward
+
+        def log_message(self, *_):
+            pass
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Handler) as proxy:
+        threading.Thread(target=proxy.serve_forever, args=(0.02,), daemon=True).start()
+        yield Store(store.name, f"127.0.0.1:{proxy.server_port}")
+        proxy.shutdown()
 
 
 def keys(store):
@@ -101,9 +131,17 @@ def exports(store):
     got = json.loads(store.run("get", "/none/", "--prefix", "--json")[1])
     suite.check(f"{store.name}: an_empty_range_is_a_header", list(got) == ["header"], got)
 
+    lines = "".join(f"/e/{i:03}\t{value}\n" for i in range(600))
+    with proxied(store, after=lambda answer: answer[:300_000]) as cut:
+        cut.expect("an_export_goes_on_after_the_last_whole_pair", ["get", "/e/", "--prefix"], 0,
+                   out=lines)
+    with proxied(store, after=lambda answer: json.dumps(
+            {**json.loads(answer), "kvs": []}).encode()) as hollow:
+        hollow.expect("an_empty_page_ends_no_export", ["get", "/e/", "--prefix"], 1,
+                      out="<incomplete>\n", err="sends none")
+
     status, out, err = export_during(store, ["del /e/599"])
-    suite.check(f"{store.name}: an_export_has_one_revision",
-                (status, out) == (0, "".join(f"/e/{i:03}\t{value}\n" for i in range(600))), err)
+    suite.check(f"{store.name}: an_export_has_one_revision", (status, out) == (0, lines), err)
     status, out, err = export_during(store, ["put /e/599 1", "compact"])
     suite.check(f"{store.name}: a_failed_export_is_marked",
                 status == 1 and out.endswith("v\n<incomplete>\n") and "incomplete" in err, err)
@@ -468,7 +506,8 @@ def main():
     for store in stores:
         store.run("del", "", "--prefix", "--yes")
         for test in (keys, binary_values, transactions, leases, watches, locks, members, measures,
-                     broken_connections, exports, compaction, users):
+                     broken_connections, exports,
+                     compaction, users):
             test(store)
     fail_over()
     keep_alive_over_tls()

@@ -42,19 +42,25 @@ static int print_json(const struct tn__tool *tool, const char *before, json_t *o
     return TN_CMD_DONE;
 }
 
-/* Print the walk's pairs from the current one on. With --json, they are the array "kvs". */
-static int print_pairs(struct tn__walk *walk, int64_t limit, bool with_values)
+struct export {
+    bool with_values;
+    int64_t limit; /* of pairs */
+    int64_t count; /* of the printed ones */
+    int status;
+};
+
+/* With --json, the pairs are the array "kvs". */
+static bool export_pair(void *context, const struct tn__walk *walk)
 {
-    int status = TN_CMD_DONE;
-    for (int64_t i = 0; status == TN_CMD_DONE && walk->pair != NULL && i < limit; i++) {
-        if (walk->tool->json) {
-            status = print_json(walk->tool, i == 0 ? ",\"kvs\":[" : ",", walk->pair);
-        } else {
-            tn__tool_print_pair(walk->pair, with_values);
-        }
-        status = status == TN_CMD_DONE && i + 1 < limit ? tn__walk_next(walk) : status;
+    struct export *export = context;
+    if (walk->tool->json) {
+        export->status =
+            print_json(walk->tool, export->count == 0 ? ",\"kvs\":[" : ",", walk->pair);
+    } else {
+        tn__tool_print_pair(walk->pair, export->with_values);
     }
-    return status;
+    export->count++;
+    return export->status == TN_CMD_DONE && export->count < export->limit;
 }
 
 /* With --json, the output is one answer with all pairs. After a failure it lacks its end. */
@@ -64,18 +70,19 @@ static int print_range(struct tn__walk *walk, bool with_values)
     struct tn__tool *tool = walk->tool;
     int64_t limit = (int64_t)tn__flag_number(&tool->options, "limit");
     limit = limit != 0 ? limit : INT64_MAX;
-    bool is_empty = walk->pair == NULL;
+    struct export export = {.with_values = with_values, .limit = limit};
     (void)setvbuf(stdout, buffer, _IOFBF, sizeof(buffer)); /* without it, only slower */
     int status = tool->json
                      ? print_json(tool, "{\"header\":", json_object_get(walk->answer, "header"))
                      : TN_CMD_DONE;
     tool->has_open_line = true;
-    status = status == TN_CMD_DONE ? print_pairs(walk, limit, with_values) : status;
+    status = status == TN_CMD_DONE ? tn__walk_visit(walk, export_pair, &export) : status;
+    status = status == TN_CMD_DONE ? export.status : status;
     tool->has_open_line = false;
     if (status != TN_CMD_DONE) {
         fputs(tool->json ? "" : "<incomplete>\n", stdout);
         tn__cmd_print(stderr, "tenure: the output is incomplete: run the command again\n");
-    } else if (tool->json && is_empty) {
+    } else if (tool->json && export.count == 0) {
         puts("}");
     } else if (tool->json) {
         printf("],%s\"count\":\"%lld\"}\n", limit < walk->count ? "\"more\":true," : "",

@@ -16,19 +16,22 @@ void tn__walk_end(struct tn__walk *walk)
     walk->key = (struct tn__json_bytes){0};
 }
 
-static int fetch(struct tn__walk *walk)
+static int fetch(struct tn__walk *walk, struct tn__json_sink *sink)
 {
     struct tn__call_answer answer;
     /* A page of one pair is read in a round, which finds an endpoint that serves. */
     struct tn__page page = {.range = walk->range,
                             .revision = walk->revision,
                             .limit = walk->limit != 0 ? walk->limit : 1,
-                            .after = walk->key};
+                            .after = walk->key,
+                            .sink = sink};
     json_decref(walk->answer);
     walk->answer = NULL;
     walk->pair = NULL;
     walk->at = 0;
-    int status = tn__page_try(&walk->tool->caller, &page, &answer)
+    bool is_read = tn__page_try(&walk->tool->caller, &page, &answer);
+    page.after = walk->key; /* the sink moves it */
+    int status = is_read
                      ? TN_CMD_DONE
                      : tn__tool_ask(walk->tool, "/v3/kv/range", tn__page_request(&page), &answer);
     if (status != TN_CMD_DONE) {
@@ -45,11 +48,22 @@ static int fetch(struct tn__walk *walk)
     return TN_CMD_DONE;
 }
 
+/* False: out of memory. */
+static bool decode_key(struct tn__walk *walk)
+{
+    struct tn__json_bytes key = tn__json_decode(walk->pair, "key");
+    if (key.at != NULL) {
+        free(walk->key.at);
+        walk->key = key;
+    }
+    return key.at != NULL;
+}
+
 int tn__walk_next(struct tn__walk *walk)
 {
     bool has_more = walk->answer == NULL || tn__json_flag(walk->answer, "more");
     if (has_more && walk->at == json_array_size(json_object_get(walk->answer, "kvs"))) {
-        int status = fetch(walk);
+        int status = fetch(walk, NULL);
         if (status != TN_CMD_DONE) {
             return status;
         }
@@ -59,11 +73,55 @@ int tn__walk_next(struct tn__walk *walk)
         return TN_CMD_DONE;
     }
     walk->at++;
-    free(walk->key.at);
-    walk->key = tn__json_decode(walk->pair, "key");
-    return walk->key.at != NULL
-               ? TN_CMD_DONE
-               : tn__tool_fail(walk->tool, TN_CMD_FAILED, "memory", "out of memory");
+    return decode_key(walk) ? TN_CMD_DONE
+                            : tn__tool_fail(walk->tool, TN_CMD_FAILED, "memory", "out of memory");
+}
+
+struct visit {
+    struct tn__walk *walk;
+    tn__walk_visitor *visitor;
+    void *context;
+    enum { VISIT_GOES_ON, VISIT_HAS_ENDED, VISIT_LACKS_MEMORY } state;
+};
+
+static void visit_pair(void *context, json_t *pair)
+{
+    struct visit *visit = context;
+    if (visit->state == VISIT_GOES_ON) {
+        visit->walk->pair = pair;
+        visit->state = !decode_key(visit->walk)                      ? VISIT_LACKS_MEMORY
+                       : visit->visitor(visit->context, visit->walk) ? VISIT_GOES_ON
+                                                                     : VISIT_HAS_ENDED;
+        visit->walk->pair = NULL;
+    }
+}
+
+int tn__walk_visit(struct tn__walk *walk, tn__walk_visitor *visitor, void *context)
+{
+    struct visit visit = {.walk = walk, .visitor = visitor, .context = context};
+    struct tn__json_sink sink = {.field = "kvs", .take = visit_pair, .context = &visit};
+    walk->at -= walk->pair != NULL ? 1 : 0;
+    for (;;) {
+        const json_t *pairs = json_object_get(walk->answer, "kvs"); /* those of a round */
+        for (; walk->at < json_array_size(pairs); walk->at++) {
+            visit_pair(&visit, json_array_get(pairs, walk->at));
+        }
+        if (visit.state == VISIT_LACKS_MEMORY) {
+            return tn__tool_fail(walk->tool, TN_CMD_FAILED, "memory", "out of memory");
+        }
+        if (visit.state == VISIT_HAS_ENDED || !tn__json_flag(walk->answer, "more")) {
+            return TN_CMD_DONE;
+        }
+        if (sink.bytes == 0 && json_array_size(pairs) == 0) {
+            return tn__tool_fail(walk->tool, TN_CMD_FAILED, "malformed",
+                                 "the server reports more keys, but sends none");
+        }
+        sink.bytes = 0;
+        int status = fetch(walk, &sink);
+        if (status != TN_CMD_DONE) {
+            return status;
+        }
+    }
 }
 
 int tn__walk_compare(const struct tn__walk *a, const struct tn__walk *b)
