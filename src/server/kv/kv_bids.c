@@ -48,25 +48,30 @@ static void free_bid(const struct tn__kv_store *store, struct indexed_bid *bid)
 
 /* ---- Changes --------------------------------------------------------------------------------- */
 
-/*
- * Build the item that represents this key version in the index of lock keys. Returns NULL unless
- * the key has the form NAME/LEASE, where LEASE is the hexadecimal id of the lease that the key is
- * attached to. The comparison starts at the key's last byte, so an ordinary key is usually rejected
- * at once.
- */
-static struct indexed_bid *make_bid(const struct tn__kv_store *store,
-                                    const struct tn__kv_version *version)
+/* The length of the hexadecimal id of the version's lease at the end of its key. 0: the key does
+ * not end with it. The comparison starts at the last byte, so an ordinary key is usually rejected
+ * at once. */
+static size_t count_lease_digits(const struct tn__kv_version *version)
 {
-    if (version->lease == 0 || version->version <= 0 || version->create_revision <= 0) {
-        return NULL;
-    }
     struct tn__span name = tn__kv_key_span(version->key);
     uint64_t digits = version->lease < 0 ? 0 - (uint64_t)version->lease : (uint64_t)version->lease;
     for (; digits != 0; digits /= 16) {
         if (name.count == 0 || name.at[--name.count] != (uint8_t)"0123456789abcdef"[digits % 16]) {
-            return NULL;
+            return 0;
         }
     }
+    return version->key->count - name.count;
+}
+
+/* Build the item of `bids` for a key that ends with so many digits of its lease. Returns NULL
+ * unless the key has the form NAME/LEASE. */
+static struct indexed_bid *make_bid(const struct tn__kv_store *store,
+                                    const struct tn__kv_version *version, size_t digits)
+{
+    if (version->version <= 0 || version->create_revision <= 0) {
+        return NULL;
+    }
+    struct tn__span name = {version->key->bytes, version->key->count - digits};
     name.count -= version->lease < 0 && name.count > 0 && name.at[name.count - 1] == '-' ? 1 : 0;
     if (name.count == 0 || name.at[name.count - 1] != '/') {
         return NULL;
@@ -78,7 +83,13 @@ static struct indexed_bid *make_bid(const struct tn__kv_store *store,
 
 void tn__kv_bids_add(struct tn__kv_store *store, const struct tn__kv_version *version)
 {
-    struct indexed_bid *bid = make_bid(store, version);
+    size_t digits = count_lease_digits(version);
+    if (digits == 0) {
+        return;
+    }
+    tn__kv_tree_insert(&store->lock_keys, version->key); /* inv.K14 */
+    tn__kv_tree_mark(&store->lock_keys, version->key, true, 0);
+    struct indexed_bid *bid = make_bid(store, version, digits);
     if (bid == NULL) {
         return;
     }
@@ -97,7 +108,13 @@ void tn__kv_bids_add(struct tn__kv_store *store, const struct tn__kv_version *ve
 
 void tn__kv_bids_remove(struct tn__kv_store *store, const struct tn__kv_version *version)
 {
-    struct indexed_bid *wanted = make_bid(store, version);
+    size_t digits = count_lease_digits(version);
+    if (digits == 0) {
+        return;
+    }
+    tn__kv_tree_mark(&store->lock_keys, version->key, false, 0);
+    tn__kv_tree_remove(&store->lock_keys, version->key); /* inv.K14 */
+    struct indexed_bid *wanted = make_bid(store, version, digits);
     if (wanted == NULL) {
         return;
     }

@@ -24,8 +24,8 @@
 struct tn__kv_place tn__kv_bid_place(const void *item);
 
 /*
- * Update the index of lock keys when a version becomes, or stops being, the latest of its key. Both
- * functions do nothing if the key is not a lock key (NAME/LEASE).
+ * Update store->bids and store->lock_keys when a version becomes, or stops being, the latest of its
+ * key. `lock_keys` serves the search for locks, so it also has the keys of readers and semaphores.
  */
 void tn__kv_bids_add(struct tn__kv_store *store, const struct tn__kv_version *version);
 void tn__kv_bids_remove(struct tn__kv_store *store, const struct tn__kv_version *version);

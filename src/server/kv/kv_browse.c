@@ -292,19 +292,6 @@ static bool has_text(const struct tn__kv_key *key, struct tn__span text, uint64_
     return false;
 }
 
-/* Does the key end with the id of its lease, in hexadecimal? */
-static bool ends_with_lease(const struct tn__kv_key *key)
-{
-    int64_t lease = key->last->lease;
-    uint64_t rest = lease < 0 ? 0 - (uint64_t)lease : (uint64_t)lease;
-    static const uint8_t digits[] = "0123456789abcdef";
-    size_t at = key->count;
-    for (; rest != 0 && at > 0 && key->bytes[at - 1] == digits[rest % 16]; at--) {
-        rest /= 16;
-    }
-    return lease != 0 && rest == 0;
-}
-
 enum tn__etcd_error tn__kv_search(struct tn__kv *kv, const struct tn__kv_client *client,
                                   const struct tn__etcd_search_request *request, uint32_t looks_max,
                                   struct tn__arena *arena,
@@ -317,25 +304,28 @@ enum tn__etcd_error tn__kv_search(struct tn__kv *kv, const struct tn__kv_client 
         return error;
     }
     response->keys.at = tn__kv_take(arena, TN_KV_SEARCH_KEYS_MAX * sizeof(response->keys.at[0]));
-    response->left = readable.sum.live;
+    const struct tn__kv_tree *tree = request->only_locks ? &kv->store->lock_keys : &kv->store->keys;
     uint64_t work = 0; /* in compared bytes */
     size_t found_bytes = 0;
     for (size_t i = 0; i < readable.parts.count && response->next.count == 0; i++) {
         const struct tn__kv_readable_part *part = &readable.parts.at[i];
         struct tn__kv_walk walk;
-        tn__kv_tree_seek(&kv->store->keys, tn__kv_key_place(part->from), &walk);
-        while (response->left > readable.sum.live - part->up_to.live) {
-            uint64_t passed = 0;
-            const struct tn__kv_key *key = tn__kv_tree_pass(&walk, NULL, INT64_MAX, &passed);
+        struct tn__kv_walk end;
+        tn__kv_tree_seek(tree, tn__kv_key_place(part->from), &walk);
+        tn__kv_tree_seek(tree, tn__kv_key_place(part->end), &end);
+        uint64_t passed = 0;
+        for (const struct tn__kv_key *key;
+             (key = tn__kv_tree_pass(&walk, part->end.count > 0 ? &end : NULL, INT64_MAX,
+                                     &passed)) != NULL;) {
             if (work >= (uint64_t)looks_max * SEARCHED_BYTES_PER_LOOK ||
                 response->keys.count == TN_KV_SEARCH_KEYS_MAX || found_bytes > BROWSED_BYTES_MAX) {
                 response->next = tn__kv_key_span(key);
+                response->left =
+                    readable.sum.live - tn__kv_readable_before(&readable, response->next).live;
                 break;
             }
-            response->left -= 1;
             work += SEARCHED_BYTES_PER_LOOK / 8;
-            if ((!request->only_locks || ends_with_lease(key)) &&
-                has_text(key, request->text, &work)) {
+            if (has_text(key, request->text, &work)) {
                 response->keys.at[response->keys.count++] = tn__kv_key_span(key);
                 found_bytes += key->count;
             }

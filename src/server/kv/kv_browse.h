@@ -36,7 +36,8 @@ enum tn__etcd_error tn__kv_sizes(struct tn__kv *kv, const struct tn__kv_client *
 #define TN_KV_SEARCHED_BYTES_MAX 4096U /* only this much of each key is searched */
 
 /* One step of a search: do up to `looks_max` units of work, and return the keys that contain the
- * text. ASCII letters match in either case. Errors: as tn__kv_may_read(). */
+ * text. ASCII letters match in either case. With `only_locks`, other keys cost no work. Errors: as
+ * tn__kv_may_read(). */
 enum tn__etcd_error tn__kv_search(struct tn__kv *kv, const struct tn__kv_client *client,
                                   const struct tn__etcd_search_request *request, uint32_t looks_max,
                                   struct tn__arena *arena,

@@ -74,6 +74,7 @@ struct tn__kv_store *tn__kv_store_new(const struct tn__memory *memory)
         .attached = {.memory = memory, .place_of = place_of_attached},
         .detached = {.memory = memory, .place_of = place_of_detached},
         .bids = {.memory = memory, .place_of = tn__kv_bid_place},
+        .lock_keys = {.memory = memory, .place_of = place_of_key},
         .leases = {.memory = memory, .place_of = place_of_lease},
         .dues = {.memory = memory, .place_of = place_of_due},
         .lease_users = {.memory = memory, .place_of = tn__kv_lease_user_place},
@@ -134,6 +135,7 @@ void tn__kv_store_free(struct tn__kv_store *store)
     }
     tn__kv_tree_clear(&store->keys);
     tn__kv_tree_clear(&store->attached);
+    tn__kv_tree_clear(&store->lock_keys);
     tn__kv_tree_clear(&store->leases);
     tn__kv_tree_clear(&store->dues);
     tn__kv_journal_clear(&store->journal);
@@ -161,6 +163,7 @@ static bool free_one_item(struct tn__kv_store *store)
         give_back(store, item);
     }
     return item != NULL || tn__kv_tree_dismantle(&store->attached) != NULL ||
+           tn__kv_tree_dismantle(&store->lock_keys) != NULL ||
            tn__kv_tree_dismantle(&store->dues) != NULL;
 }
 

@@ -20,7 +20,8 @@
  *  inv.K3  `attached` has exactly the keys whose last version has a lease, and the lease exists.
  *  inv.K4  What is visible at a pinned or not compacted revision is there.
  *  inv.K9  A key is marked in `keys` when it is created or deleted. It is live if it exists.
- *  inv.K11 The weights in `keys` add up to `bytes_alive`, and to `bytes` less `bytes_spent`. */
+ *  inv.K11 The weights in `keys` add up to `bytes_alive`, and to `bytes` less `bytes_spent`.
+ *  inv.K14 `lock_keys` has exactly the keys that end with the id of their lease. All are live. */
 #ifndef TN_KV_KV_STORE_H
 #define TN_KV_KV_STORE_H
 
@@ -67,10 +68,10 @@ struct tn__kv_lease {
     uint64_t renewal; /* the number of the last grant or renewal: unique in the store */
     struct tn__kv_lease_user *user; /* kv_lease_users.h; NULL: it has none */
     /* The rest is this member's own. */
-    tn_time due;      /* by its clock: the TTL and the drift after the last touch */
-    uint64_t survey;  /* store->surveys_count at that touch */
-    uint64_t slot;    /* that has granted or imported it; 0: it was loaded */
-    uint64_t mark;    /* the version in which it has proposed the end; 0: none */
+    tn_time due;     /* by its clock: the TTL and the drift after the last touch */
+    uint64_t survey; /* store->surveys_count at that touch */
+    uint64_t slot;   /* that has granted or imported it; 0: it was loaded */
+    uint64_t mark;   /* the version in which it has proposed the end; 0: none */
 };
 
 /* What the quota counts for a lease. It is fixed, so that an upgrade does not fill a store. */
@@ -130,6 +131,7 @@ struct tn__kv_store {
     struct tn__kv_tree
         detached;            /* versions with a lease that the next revision replaces; same order */
     struct tn__kv_tree bids; /* keys of locks and elections: see kv_bids.h */
+    struct tn__kv_tree lock_keys;   /* struct tn__kv_key of inv.K14, by their bytes */
     struct tn__kv_tree leases;      /* struct tn__kv_lease, by id */
     struct tn__kv_tree dues;        /* the same, by due time */
     struct tn__kv_tree lease_users; /* struct tn__kv_lease_user, by name */

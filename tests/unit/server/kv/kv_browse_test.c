@@ -381,6 +381,44 @@ static void a_search_for_locks_finds_keys_that_end_with_their_lease(void **state
     assert_true(found.keys.count == 1 && is_text(found.keys.at[0], "job/2af"));
 }
 
+/* The keys that one step of the least work finds, each followed by a blank. */
+static const char *find_locks(const struct tn__kv_client *client, const char *prefix)
+{
+    static char names[128];
+    const struct tn__etcd_search_request request = {.prefix = text(prefix), .only_locks = true};
+    struct tn__etcd_search_response found = {0};
+    assert_int_equal(tn__kv_search(stage.kv, client, &request, 1, &stage.arena, &found), NONE);
+    assert_true(found.next.count == 0 && found.left == 0);
+    names[0] = '\0';
+    for (size_t i = 0; i < found.keys.count; i++) {
+        size_t length = strlen(names);
+        (void)snprintf(names + length, sizeof(names) - length, "%.*s ", (int)found.keys.at[i].count,
+                       (const char *)found.keys.at[i].at);
+    }
+    return names;
+}
+
+static void other_keys_cost_a_search_for_locks_nothing(void **state)
+{
+    (void)state;
+    change_keys(1000);
+    (void)grant(&stage, 0x2af, 60);
+    for (uint32_t i = 0; i < KEYS; i += 4) {
+        (void)put_leased(&stage, keys[i].name, "", 0x2af);
+    }
+    (void)put_leased(&stage, "a/job/shared-2af", "", 0x2af);
+    (void)put_leased(&stage, "c/job/2af", "", 0x2af);
+    (void)put_leased(&stage, "dd/a/limit2-2af", "", 0x2af);
+    (void)put_leased(&stage, "dd/a/limit2-2af", "again", 0x2af);
+    assert_string_equal(find_locks(&root, ""), "a/job/shared-2af c/job/2af dd/a/limit2-2af ");
+    assert_string_equal(find_locks(&root, "c/"), "c/job/2af ");
+    assert_string_equal(find_locks(&reader, ""), "a/job/shared-2af dd/a/limit2-2af ");
+    (void)put(&stage, "c/job/2af", "without its lease");
+    assert_string_equal(find_locks(&root, ""), "a/job/shared-2af dd/a/limit2-2af ");
+    run(TN_KV_LEASE_REVOKE, &(struct tn__etcd_lease_revoke_request){0x2af});
+    assert_string_equal(find_locks(&root, ""), "");
+}
+
 #define STAGED(test) cmocka_unit_test_setup_teardown(test, begin, end)
 
 int main(void)
@@ -393,6 +431,7 @@ int main(void)
         STAGED(a_client_without_a_login_gets_nothing),
         STAGED(a_search_finds_each_key_once_in_bounded_steps),
         STAGED(a_search_for_locks_finds_keys_that_end_with_their_lease),
+        STAGED(other_keys_cost_a_search_for_locks_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -382,7 +382,8 @@ static void test_the_oddities_of_etcd_give_a_sound_state(void **state)
         stage_open(&stage);
         assert_int_equal(load(&stage, &file, &found), TN_OK);
         assert_true(found.orphans == 1 && found.ceiling == 0);
-        assert_int_equal(stage.kv->store->bids.count, 0); /* inv.K10 */
+        assert_int_equal(stage.kv->store->bids.count, 0);      /* inv.K10 */
+        assert_int_equal(stage.kv->store->lock_keys.count, 0); /* inv.K14 */
         through_a_checkpoint(&stage);
         assert_int_equal(revision_of(&stage), compacted);
         assert_int_equal(range(&stage, &all, &pairs), NONE);

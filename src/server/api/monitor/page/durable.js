@@ -90,7 +90,7 @@ class DurableLocks {
         this.searchAt = 0;
     }
 
-    /** The search reads each key's name. In a large store it goes on in the next refresh. */
+    /** If locks have very many waiters, the search goes on in the next refresh. */
     async findNames() {
         const {fields, signal} = this.visit, begun = Date.now();
         const search = this.search ??=
