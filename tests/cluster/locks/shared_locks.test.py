@@ -218,7 +218,7 @@ def options(server):
 
 
 def many_keys(server):
-    """The lock is on the second page of the scan."""
+    """With etcd, the lock is on the third page of the scan."""
     for part in range(2):
         run([TENURE, "txn"], env=server.environment(),
             typed="".join(f"put data/{part}/{i:x} x\n" for i in range(2600)))

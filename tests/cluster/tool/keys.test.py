@@ -152,6 +152,25 @@ def exports(store):
     store.run("del", "/e/", "--prefix")
 
 
+def lists_of_locks(store):
+    store.run("txn", typed="".join(f"put /m/{i} 1\n" for i in range(100)))
+    lock = store.run("lock", "--shared", "--detach", "--ttl", "1h", "/n")[1].strip()
+
+    def make_stale(answer):
+        return b'{"header":{"revision":"1"}}' if b'"keys"' in answer else answer
+
+    sizes = []
+    with proxied(store, after=lambda answer: sizes.append(answer.count(b'"key"')) or answer) as one:
+        got = one.run("locks", "--durable")
+    suite.check(f"{store.name}: locks_reads_other_keys_only_from_etcd",
+                "/n " in got[1] and (max(sizes) > 1) == (store.name == "etcd"), (got, sizes))
+    with proxied(store, after=make_stale) as lagging:
+        got = lagging.run("locks", "--durable")
+    suite.check(f"{store.name}: locks_trusts_no_stale_search", "/n " in got[1], got)
+    store.run("unlock", lock)
+    store.run("del", "--prefix", "/m/")
+
+
 def binary_values(store):
     value = bytes(range(256)) * 400
     place = [TENURE, "--endpoints", store.endpoints]
@@ -506,7 +525,7 @@ def main():
     for store in stores:
         store.run("del", "", "--prefix", "--yes")
         for test in (keys, binary_values, transactions, leases, watches, locks, members, measures,
-                     broken_connections, exports,
+                     broken_connections, exports, lists_of_locks,
                      compaction, users):
             test(store)
     fail_over()

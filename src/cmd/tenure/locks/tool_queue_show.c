@@ -1,8 +1,8 @@
 /* `tenure who` and `tenure locks` for durable locks (locks kept as keys): see tool_queue.h.
  *
  * Each holder or waiter of a lock has a key below NAME/, and these keys are the lock's *queue*. The
- * store has no list of locks. So `locks` scans the store for such keys, and then reads the queue of
- * each lock that it has found. */
+ * command `locks` lets the member search for such keys, or scans all keys if the server is etcd.
+ * Then it reads the queue of each lock that it has found. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -206,49 +206,45 @@ static int note_names(const struct search *search, const json_t *pairs, const ch
     return status;
 }
 
-/* Let the member search the keys from `from` on, which transfers only those of locks. etcd has no
- * such method. */
-static int search_names(const struct search *search, const char *prefix, json_t *from,
-                        json_t *names)
+/* Let the member list the keys of locks from its index. False: it has not listed all of them, as
+ * of `revision` or later. etcd has no such method. */
+static bool search_names(struct tn__tool *tool, const char *prefix, int64_t revision, json_t *names)
 {
     json_t *request =
-        json_pack("{s:o, s:O, s:b}", "prefix", tn__json_encode(prefix, strlen(prefix)), "from",
-                  from, "only_locks", 1);
-    int status = TN_CMD_DONE;
-    for (bool has_more = true; has_more;) {
-        json_t *answer = NULL;
-        status = read_store(search, "/v3/maintenance/search", json_incref(request), &answer);
-        if (status != TN_CMD_DONE) {
-            break;
-        }
-        const json_t *keys = json_object_get(answer, "keys");
+        json_pack("{s:o, s:b}", "prefix", tn__json_encode(prefix, strlen(prefix)), "only_locks", 1);
+    bool is_sound = request != NULL;
+    for (bool has_more = is_sound; has_more;) {
+        struct tn__call_answer got;
+        is_sound = tn__call_endpoint(&tool->caller.nodes[tool->caller.current], "POST",
+                                     "/v3/maintenance/search", json_incref(request),
+                                     tn__clock_now() + tool->caller.timeout, &got) == TN_OK &&
+                   got.status == 200 && tn__json_revision(got.json) >= revision;
+        const json_t *keys = json_object_get(got.json, "keys");
         for (size_t i = 0; i < json_array_size(keys); i++) {
             json_t *pair = json_pack("{s:O}", "key", json_array_get(keys, i));
             note_name(names, names, pair, prefix);
             json_decref(pair);
         }
-        json_t *next = json_object_get(answer, "next");
-        has_more = next != NULL && json_object_set(request, "from", next) == 0;
-        json_decref(answer);
+        json_t *next = json_object_get(got.json, "next");
+        is_sound = is_sound && (next == NULL || json_object_set(request, "from", next) == 0);
+        has_more = is_sound && next != NULL;
+        json_decref(got.json);
     }
     json_decref(request);
-    return status;
+    return is_sound;
 }
 
-/* The first page is always read as a range, which fails if the user may not read all keys. */
+/* The first key is always read as a range, which fails if the user may not read all keys. Its
+ * revision shows whether the search is up to date. If the search fails, the scan goes on. */
 static int find_names(const struct search *search, const char *prefix, json_t *names)
 {
     json_t *request = tn__json_range(prefix, strlen(prefix), true);
-    json_object_update_new(request, json_pack("{s:b, s:i}", "keys_only", 1, "limit", PAGE_KEYS));
+    json_object_set_new(request, "keys_only", json_true());
     int status = TN_CMD_DONE;
     bool has_more = true;
     for (uint32_t page = 0; has_more; page++) {
         json_t *answer = NULL;
-        if (search->is_optional && page > 0) {
-            /* A failure has printed its warning, and the locks found so far are still shown. */
-            (void)search_names(search, prefix, json_object_get(request, "key"), names);
-            break;
-        }
+        json_object_set_new(request, "limit", json_integer(page == 0 ? 1 : PAGE_KEYS));
         status = read_range(search, json_incref(request), &answer);
         if (status != TN_CMD_DONE) {
             break;
@@ -256,7 +252,9 @@ static int find_names(const struct search *search, const char *prefix, json_t *n
         const json_t *pairs = json_object_get(answer, "kvs");
         size_t count = json_array_size(pairs);
         status = note_names(search, pairs, prefix, names);
-        has_more = status == TN_CMD_DONE && count > 0 && tn__json_flag(answer, "more");
+        has_more =
+            status == TN_CMD_DONE && count > 0 && tn__json_flag(answer, "more") &&
+            (page > 0 || !search_names(search->tool, prefix, tn__json_revision(answer), names));
         if (has_more) { /* the next page begins at the last key with a zero byte appended */
             struct tn__json_bytes last = tn__json_decode(json_array_get(pairs, count - 1), "key");
             has_more =
