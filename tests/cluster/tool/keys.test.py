@@ -152,6 +152,58 @@ def exports(store):
     store.run("del", "/e/", "--prefix")
 
 
+def proxied_steps(store, steps):
+    """Just before each deletion, the proxy runs the next of these commands."""
+    waiting = iter(steps)
+
+    def before(path, body):
+        if b"delete" in path.encode() + body and (step := next(waiting, None)):
+            assert store.run(*step.split())[0] == 0
+
+    return proxied(store, before)
+
+
+def run_after(store, steps, words, typed=""):
+    with proxied_steps(store, steps) as slow:
+        return slow.run(*words, typed=typed)
+
+
+def deletions_during_changes(store):
+    lock = "lock --durable --detach --ttl 1h /d/job"
+    for name, words, typed in (("del", ["del", "--prefix", "/d/"], ""),
+                               ("txn", ["txn"], "put /t 1 --ttl 1h\ndel /d/ --prefix"),
+                               ("txn_with_if", ["txn"], "if missing /none\ndel /d/ --prefix")):
+        for kind, ttl in ("plain", []), ("leased", ["--ttl", "1h"]):
+            store.run("put", "/d/a", "1", *ttl)
+            got = run_after(store, [lock], words, typed)
+            left = store.run("get", "--prefix", "--keys-only", "/d/")[1].split()
+            suite.check(f"{store.name}: {name}_of_{kind}_keys_spares_a_lock_that_has_just_begun",
+                        got[0] == 1 and 'lock "/d/job"' in got[2] and len(left) == 2, (got, left))
+            store.run("del", "--prefix", "/d/", "--yes")
+        store.run("put", "/d/a", "1", "--ttl", "1h")
+        got = run_after(store, [f"put /d/{i} 1" for i in range(9)], words, typed)
+        suite.check(f"{store.name}: {name}_tries_again_after_new_keys", got[:2] == (0, "10\n"), got)
+    store.run("del", "/t")
+
+    store.run("put", "/d/a", "1", "--ttl", "1h")
+    with proxied_steps(store, ["put /d/b 1", lock]) as slow:
+        got = run([TENURE, "lock", "--durable", "outer", "--endpoints", store.endpoints, "--",
+                   TENURE, "del", "--guard", "--prefix", "/d/", "--endpoints", slow.endpoints])
+    suite.check(f"{store.name}: a_guarded_deletion_spares_it_too",
+                got[0] == 1 and 'lock "/d/job"' in got[2], got)
+    store.run("del", "--prefix", "/d/", "--yes")
+
+    writer = [f"put /d/{i} 1" for i in range(20)]
+    got = run_after(store, writer, ["del", "--prefix", "/d/"])
+    suite.check(f"{store.name}: without_leases_new_keys_do_not_delay", got[:2] == (0, "1\n"), got)
+    store.run("put", "/d/a", "1", "--ttl", "1h")
+    got = run_after(store, writer, ["del", "--prefix", "/d/"])
+    suite.check(f"{store.name}: attempts_are_bounded", got[0] == 1 and "--yes" in got[2] and
+                "nothing was deleted" in got[2], got)
+    store.expect("a_txn_without_conditions_keeps_its_limit", ["txn"], 0, out="0\n" * 127 + "11\n",
+                 typed="".join(f"del /x{i}/ --prefix\n" for i in range(127)) + "del /d/ --prefix")
+
+
 def lists_of_locks(store):
     store.run("txn", typed="".join(f"put /m/{i} 1\n" for i in range(100)))
     lock = store.run("lock", "--shared", "--detach", "--ttl", "1h", "/n")[1].strip()
@@ -525,7 +577,7 @@ def main():
     for store in stores:
         store.run("del", "", "--prefix", "--yes")
         for test in (keys, binary_values, transactions, leases, watches, locks, members, measures,
-                     broken_connections, exports, lists_of_locks,
+                     broken_connections, exports, deletions_during_changes, lists_of_locks,
                      compaction, users):
             test(store)
     fail_over()

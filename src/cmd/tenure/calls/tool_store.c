@@ -40,8 +40,10 @@ static const char *advise(enum tn__answer_reason reason)
         [TN_REFUSED_LEARNER] =
             "This member is new, and does not vote yet. Ask another one, or wait for its /readyz",
         [TN_REFUSED_NOT_FOUND] = "This member may have no key-value store",
-        [TN_REFUSED_TOO_MANY_OPERATIONS] = "Split the transaction, or start all members with a "
-                                           "higher --max-txn-ops. --guard counts as two operations",
+        [TN_REFUSED_TOO_MANY_OPERATIONS] =
+            "Split the transaction, or start all members with a "
+            "higher --max-txn-ops. --guard counts as two operations. With conditions and without "
+            "--yes, a deletion of a prefix counts twice",
     };
     return advice[reason];
 }
