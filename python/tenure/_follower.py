@@ -41,7 +41,7 @@ class _Copy(_OfProcess):
     def __init__(self, access: _Access, prefix: str | bytes) -> None:
         super().__init__()
         self.stream, self._prefix = _Stream(access, prefix, True, None), prefix
-        self._events: list[Event] = []  # of the transaction or list that is not whole yet
+        self._events: list[Event] = []  # of the transaction that is not whole yet
         self._mutex = threading.RLock()  # guards the rest
         self._pairs: dict[str, Pair] = {}
         self._revision = 0
@@ -57,15 +57,16 @@ class _Copy(_OfProcess):
     def take(self, event: Event) -> bool:
         """Returns whether the copy has changed."""
         if event.kind is LIST_BEGIN:
-            self._events = []
-        self._events.append(event)
+            self._events, self.stream.listed = [], {}
+        if (listed := self.stream.listed) is None:
+            self._events.append(event)
         if event.more:
             return False
-        events, self._events = self._events, []
+        events, self._events, self.stream.listed = self._events, [], None
         puts = {one.key: Pair(*one[1:]) for one in events if one.kind is PUT}
         with self._mutex:
-            if events[0].kind is LIST_BEGIN:
-                self._pairs = puts
+            if listed is not None:
+                self._pairs = listed
             else:
                 self._pairs = self._pairs if self._snapshot is None else self._pairs.copy()
                 self._pairs.update(puts)

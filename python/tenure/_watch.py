@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import ctypes
+import functools
 import math
 import threading
 
@@ -10,7 +11,8 @@ from ._errors import Error, _check_seconds, _log
 from ._native import (_COMPACTED, _SIZES, _TIMEOUT, _WHY_BYTES, _api, _failure, _Kind, _Operation,
                       _Result, _WatchCallPointer, _WatchEvent, _Why)
 from ._threads import now
-from ._values import Event, Kind, _bytes, _check_number, _check_prefix, _EventWithMore, _fields
+from ._values import (PUT, Event, Kind, Pair, _bytes, _check_number, _check_prefix, _EventWithMore,
+                      _fields)
 from ._waiting import _BLOCKING, _run, _Waiter
 
 _KINDS = {kind.value: kind for kind in Kind}
@@ -39,6 +41,8 @@ class _Stream:
         self._reports_compactions = bool(revision)
         self._reading = threading.RLock()  # the library frees an event at the next read
         self._why = why
+        # While this is set, each PUT goes into it. Only the last one that is ready is also returned.
+        self.listed: dict[str, Pair] | None = None
         client.process.start_reporter()
 
     def is_in_touch(self) -> bool:
@@ -73,12 +77,18 @@ class _Stream:
     def _read(self, result: _Result) -> Event | None:
         self._process.expect_here("watch")
         address = ctypes.c_void_p()
+        read = functools.partial(_api().watch_next, result.watch, 0, ctypes.byref(address),
+                                 self._why, _WHY_BYTES)
         with self._reading:
-            error = _api().watch_next(result.watch, 0, address, self._why, _WHY_BYTES)
-            if address.value:
-                event = _WatchEvent.from_address(address.value)
-                make = _EventWithMore if event.more else Event
-                return make(_KINDS[event.kind], *_fields(event.pair))
+            listed, kind = self.listed, None
+            while not (error := read()):
+                event = _WatchEvent.from_address(address.value or 0)
+                kind, fields, more = _KINDS[event.kind], _fields(event.pair), event.more
+                if listed is None or kind is not PUT:
+                    break
+                listed[fields[0]] = Pair._make(fields)
+            if kind is not None and error in (0, _TIMEOUT):
+                return (_EventWithMore if more else Event)(kind, *fields)
             if error == _TIMEOUT:
                 return None
             why, code = self._why.value, _api().watch_code(result.watch)

@@ -264,6 +264,14 @@ static int check_watch(const struct tn_watch *watch, struct tn__why why)
                : error;
 }
 
+static bool has_batch(struct tn_watch *watch)
+{
+    pthread_mutex_lock(&watch->mutex);
+    bool result = watch->has_batch;
+    pthread_mutex_unlock(&watch->mutex);
+    return result;
+}
+
 /* Make `event` from the next item of the batch. */
 static int read_item(struct tn_watch *watch, struct tn__why why)
 {
@@ -300,7 +308,7 @@ int tn_watch_next(struct tn_watch *watch, tn_time timeout_ns, const struct tn_wa
     }
     *event = NULL;
     const struct tn_client *client = watch->channel->client;
-    if (!tn__client_is_over(client)) {
+    if (timeout_ns != 0 && !tn__client_is_over(client) && !has_batch(watch)) {
         (void)tn__http_await(watch->ready, client->cancel, tn__client_deadline(timeout_ns));
     }
     int error = check_watch(watch, reason);
