@@ -6,6 +6,7 @@
 #include "common/json/json_load.h"
 
 #define TN_PAGE_PAIRS_FIRST 100
+#define TN_PAGE_IS_EMPTY "the server reports more keys, but sends none"
 
 struct tn__page {
     json_t *range;               /* of tn__json_range(), borrowed; NULL: all keys */

@@ -9,11 +9,6 @@
 #include "client/public/client_internal.h"
 #include "common/os/clock.h"
 
-/* Parsed JSON needs ten times the memory of small pairs. So a page of a list has at most this share
- * of its pairs, unless it is short anyway. */
-#define LIST_PAGES_MIN 50
-#define LIST_PAGE_PAIRS_SHORT 1000
-
 /* ---- Pairs ----------------------------------------------------------------------------------- */
 
 /* A *record* is a struct tn_pair, its value and its key. It ends where the next one may begin. */
@@ -104,6 +99,9 @@ int tn__channel_read_page(struct tn__channel *channel, struct tn__page *page, tn
     struct tn__call_answer got = {0};
     page->end = timeout_ns != 0 ? tn__client_deadline(timeout_ns) : 0;
     if (!tn__page_try(&channel->caller, page, &got)) {
+        if (page->sink != NULL) {
+            page->sink->bytes = 0;
+        }
         const struct tn__call_request request = {.path = "/v3/kv/range",
                                                  .body = tn__page_request(page)};
         tn_time left_ns = timeout_ns != 0 ? tn__client_time_left(page->end) : 0;
@@ -113,6 +111,11 @@ int tn__channel_read_page(struct tn__channel *channel, struct tn__page *page, tn
         }
     }
     const json_t *pairs = json_object_get(got.json, "kvs");
+    bool is_empty = json_array_size(pairs) == 0 && (page->sink == NULL || page->sink->bytes == 0);
+    if (is_empty && tn__json_flag(got.json, "more")) {
+        json_decref(got.json);
+        return tn__why_fail(why, TN_ERROR_DENIED, TN_PAGE_IS_EMPTY);
+    }
     free(page->after.at);
     page->after = tn__json_decode(json_array_get(pairs, json_array_size(pairs) - 1), "key");
     if (page->after.at == NULL) {
@@ -132,6 +135,8 @@ struct listing {
     struct tn_list *list;
     size_t bytes;
     size_t capacity;
+    json_t *last; /* the pair of the last record; NULL: none */
+    bool lacks_memory;
 };
 
 /* The address of `bytes` more at the block's end. NULL: out of memory. */
@@ -149,18 +154,19 @@ static void *reserve(struct listing *listing, size_t bytes)
     return (char *)listing->list + listing->bytes;
 }
 
-static bool append_records(struct listing *listing, const json_t *pairs)
+static void append_record(void *context, json_t *json)
 {
-    for (size_t i = 0; i < json_array_size(pairs); i++) {
-        struct tn_pair *pair = reserve(listing, record_bytes_max(json_array_get(pairs, i)));
-        if (pair == NULL) {
-            return false;
-        }
-        decode_record(json_array_get(pairs, i), pair);
-        listing->bytes += record_bytes(pair->value_bytes, pair->key_bytes);
-        listing->list->count++;
+    struct listing *listing = context;
+    struct tn_pair *pair = reserve(listing, record_bytes_max(json));
+    if (pair == NULL) {
+        listing->lacks_memory = true;
+        return;
     }
-    return true;
+    decode_record(json, pair);
+    json_decref(listing->last);
+    listing->last = json_incref(json);
+    listing->bytes += record_bytes(pair->value_bytes, pair->key_bytes);
+    listing->list->count++;
 }
 
 static bool append_pointers(struct listing *listing)
@@ -183,27 +189,43 @@ static bool append_pointers(struct listing *listing)
     return true;
 }
 
+/* The parser passes each pair to the listing, so no page is built as a tree. */
+static int append_page(struct tn__channel *channel, struct tn__page *page, tn_time timeout_ns,
+                       struct listing *listing, struct tn__why why)
+{
+    size_t former_bytes = listing->bytes;
+    size_t former_count = listing->list->count;
+    json_t *answer = NULL;
+    page->sink->bytes = 0;
+    int error = tn__channel_read_page(channel, page, timeout_ns, &answer, why);
+    if (page->sink->bytes == 0) { /* the answer has the pairs */
+        const json_t *pairs = json_object_get(answer, "kvs");
+        listing->bytes = former_bytes;
+        listing->list->count = former_count;
+        for (size_t i = 0; i < json_array_size(pairs); i++) {
+            append_record(listing, json_array_get(pairs, i));
+        }
+    } else {
+        free(page->after.at);
+        page->after = tn__json_decode(listing->last, "key");
+        listing->lacks_memory |= page->after.at == NULL;
+    }
+    json_decref(answer);
+    return error == TN_OK && listing->lacks_memory ? tn__why_shortage(why, ENOMEM) : error;
+}
+
 /* `end` 0: each page gets one round. */
 static int read_list(struct tn__channel *channel, json_t *range, size_t limit, tn_time end,
                      struct listing *listing, struct tn__why why)
 {
-    struct tn__page page = {.range = range, .limit = TN_PAGE_PAIRS_FIRST};
-    size_t page_pairs_max = LIST_PAGE_PAIRS_SHORT;
+    struct tn__json_sink sink = {.field = "kvs", .take = append_record, .context = listing};
+    struct tn__page page = {.range = range, .limit = TN_PAGE_PAIRS_FIRST, .sink = &sink};
     int error = TN_OK;
     listing->bytes = sizeof(*listing->list);
     *listing->list = (struct tn_list){0};
     while (error == TN_OK && page.limit > 0 && listing->list->count < limit) {
-        json_t *answer = NULL;
-        size_t wanted = tn__smaller(limit - listing->list->count, page_pairs_max);
-        page.limit = (json_int_t)tn__smaller((uint64_t)page.limit, wanted);
-        error = tn__channel_read_page(channel, &page, end != 0 ? tn__client_time_left(end) : 0,
-                                      &answer, why);
-        if (error == TN_OK && !append_records(listing, json_object_get(answer, "kvs"))) {
-            error = tn__why_shortage(why, ENOMEM);
-        }
-        size_t total = tn__smaller((uint64_t)tn__json_integer(answer, "count"), limit);
-        page_pairs_max = tn__larger(page_pairs_max, total / LIST_PAGES_MIN);
-        json_decref(answer);
+        page.limit = (json_int_t)tn__smaller((uint64_t)page.limit, limit - listing->list->count);
+        error = append_page(channel, &page, end != 0 ? tn__client_time_left(end) : 0, listing, why);
     }
     free(page.after.at);
     listing->list->revision = page.revision;
@@ -254,6 +276,7 @@ int tn__perform_list(struct tn__scope *scope, const struct tn_operation *operati
         error = tn__why_shortage(scope->why, ENOMEM);
     }
     json_decref(range);
+    json_decref(listing.last);
     if (error != TN_OK) {
         free(listing.list);
         return error;

@@ -113,8 +113,7 @@ int tn__walk_visit(struct tn__walk *walk, tn__walk_visitor *visitor, void *conte
             return TN_CMD_DONE;
         }
         if (sink.bytes == 0 && json_array_size(pairs) == 0) {
-            return tn__tool_fail(walk->tool, TN_CMD_FAILED, "malformed",
-                                 "the server reports more keys, but sends none");
+            return tn__tool_fail(walk->tool, TN_CMD_FAILED, "malformed", TN_PAGE_IS_EMPTY);
         }
         sink.bytes = 0;
         int status = fetch(walk, &sink);

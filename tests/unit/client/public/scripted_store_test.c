@@ -309,13 +309,27 @@ static void all_pages_of_a_list_are_of_one_revision(void **state)
           PAGE(7, PAIR("p1") "," PAIR("p22"), MORE));
     SERVE("a " RANGE "{'key':'<p22~>','range_end':'<q>','limit':400,'revision':7}",
           PAGE(8, PAIR("p333"), MORE));
-    SERVE("a " RANGE "*'limit':1000,'revision':7}",
-          PAGE(8, PAIR("p4444"), MORE ",'count':'100000'"));
-    SERVE("a " RANGE "*'limit':2000,'revision':7}", PAGE(8, PAIR("p55555"), ""));
+    SERVE("a " RANGE "*'limit':1600,'revision':7}", PAGE(8, PAIR("p4444"), MORE));
+    SERVE("a " RANGE "*'limit':6400,'revision':7}", PAGE(8, PAIR("p55555"), ""));
     assert_string_equal(list_keys(0, 0, TN_OK), "p1 p22 p333 p4444 p55555 7");
     SERVE("a " RANGE "*'limit':3,*", PAGE(7, PAIR("p1") "," PAIR("p2"), MORE));
     SERVE("a " RANGE "*'limit':1,*", PAGE(7, PAIR("p3"), MORE));
     assert_string_equal(list_keys(3, 0, TN_OK), "p1 p2 p3 7+");
+}
+
+static void a_broken_page_adds_no_pairs_to_a_list(void **state)
+{
+    (void)state;
+    SERVE("a " RANGE "*", PAGE(7, PAIR("p1"), MORE));
+    SERVE("a " RANGE "{'key':'<p1~>',*", PAGE(7, PAIR("p2") ",broken", ""));
+    SERVE("a " RANGE "{'key':'<p1~>',*", PAGE(7, PAIR("p2"), MORE));
+    SERVE("a " RANGE "{'key':'<p2~>',*", PAGE(7, PAIR("p3"), ""));
+    assert_string_equal(list_keys(0, 0, TN_OK), "p1 p2 p3 7");
+    SERVE("a " RANGE "*", PAGE(7, PAIR("p1") ",broken", ""));
+    SERVE("a " RANGE "*", PAGE(8, "", ""));
+    assert_string_equal(list_keys(0, 0, TN_OK), "8");
+    SERVE("a " RANGE "*", PAGE(7, "", MORE));
+    assert_matches(list_keys(0, 0, TN_ERROR_DENIED), "*sends none");
 }
 
 static void a_list_begins_anew_after_a_compaction_until_its_limit(void **state)
@@ -448,6 +462,7 @@ int main(void)
         WITH_CLIENT(a_revision_is_a_condition_by_itself),
         WITH_CLIENT(a_write_with_a_flaw_is_not_sent),
         WITH_CLIENT(all_pages_of_a_list_are_of_one_revision),
+        WITH_CLIENT(a_broken_page_adds_no_pairs_to_a_list),
         WITH_CLIENT(a_list_begins_anew_after_a_compaction_until_its_limit),
         WITH_CLIENT(the_pages_of_a_list_share_its_time_limit),
         WITH_CLIENT(the_holders_are_those_of_each_table_and_the_first_keys),
