@@ -47,7 +47,7 @@ void tn__positions_allow(struct tn__positions *positions, const struct tn__log_p
                                      : TN_POSITION_LATER;
 }
 
-void tn__positions_bound(struct tn__positions *positions, const struct tn__log_position *newest,
+bool tn__positions_bound(struct tn__positions *positions, const struct tn__log_position *newest,
                          struct tn__witnessed_space all, uint64_t bytes_max, bool has_room)
 {
     bool is_storing = atomic_load(&positions->job) != TN_TRANSFER_FREE;
@@ -55,7 +55,12 @@ void tn__positions_bound(struct tn__positions *positions, const struct tn__log_p
     if (all.kept_bytes > limit - bytes_max / 2 && positions->middle.slot == 0 && !is_storing) {
         positions->middle = *newest;
     }
-    if (all.kept_bytes > limit && positions->middle.slot > positions->next.slot) {
+    return all.kept_bytes > limit;
+}
+
+void tn__positions_drop_half(struct tn__positions *positions)
+{
+    if (positions->middle.slot > positions->next.slot) {
         positions->next = positions->middle;
         positions->urgency = TN_POSITION_NOW;
         positions->is_at_bound = positions->is_at_bound || positions->middle.is_safe == 0;

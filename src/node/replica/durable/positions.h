@@ -88,10 +88,14 @@ void tn__positions_allow(struct tn__positions *positions, const struct tn__log_p
                          const struct tn_log_configurations *known,
                          const struct tn_log_status *status);
 
-/* X5: enforce the limit. `all` is the space of all groups of this witness, and `bytes_max` their
- * bound. `newest` is the last position that the leader has sent. */
-void tn__positions_bound(struct tn__positions *positions, const struct tn__log_position *newest,
+/* X5: is the limit reached? `all` is the space of all groups of this witness, and `bytes_max` their
+ * bound. `newest` is the last position that the leader has sent, which may be remembered. */
+bool tn__positions_bound(struct tn__positions *positions, const struct tn__log_position *newest,
                          struct tn__witnessed_space all, uint64_t bytes_max, bool has_room);
+
+/* X5: make the remembered position due. Call this for all groups at once. They share the WAL, so a
+ * group that kept its older half would also keep the files with what the others have dropped. */
+void tn__positions_drop_half(struct tn__positions *positions);
 
 /* Returns true if the caller is to write a record to the WAL now, because the group has gone on and
  * its position waits. A disk that hangs or fails then shows before the witness is needed. */

@@ -65,8 +65,10 @@ static void commit(struct witness *witness, uint64_t slots, bool has_room)
         const struct tn__log_position newest = {
             .slot = ++witness->status.committed, .configurations = known, .holders = 1};
         tn__positions_measure(&witness->positions, &witness->meter, newest.slot);
-        tn__positions_bound(&witness->positions, &newest, witness->positions.space,
-                            BOUND_SLOTS * BLOCK_BYTES, has_room);
+        if (tn__positions_bound(&witness->positions, &newest, witness->positions.space,
+                                BOUND_SLOTS * BLOCK_BYTES, has_room)) {
+            tn__positions_drop_half(&witness->positions);
+        }
         store_if_due(witness, false);
     }
 }
