@@ -136,6 +136,18 @@ static void No_seed_of_repaired_groups_breaks_an_invariant_and_each_kind_happens
     run_until_each_kind_happens(TN_WORKLOAD_REPAIRS, TN_SCOPE_REPAIRS);
 }
 
+static void G4_a_survivor_whose_node_file_has_no_placement_shows_no_former_one(void **state)
+{
+    (void)state;
+    run(TN_WORKLOAD_RECOVERY, 919001797, 0, &(struct tn__simulation_result){0});
+}
+
+static void K1_a_copy_of_a_first_state_may_have_a_machine_that_is_ahead(void **state)
+{
+    (void)state;
+    run(TN_WORKLOAD_REPAIRS, 932000705, 0, &(struct tn__simulation_result){0});
+}
+
 static void No_seed_of_witnesses_and_moving_groups_breaks_an_invariant(void **state)
 {
     (void)state;
@@ -235,6 +247,8 @@ int main(void)
         cmocka_unit_test(No_seed_of_key_value_stores_breaks_an_invariant),
         cmocka_unit_test(No_seed_of_recoveries_breaks_an_invariant_and_each_kind_happens),
         cmocka_unit_test(No_seed_of_repaired_groups_breaks_an_invariant_and_each_kind_happens),
+        cmocka_unit_test(G4_a_survivor_whose_node_file_has_no_placement_shows_no_former_one),
+        cmocka_unit_test(K1_a_copy_of_a_first_state_may_have_a_machine_that_is_ahead),
         cmocka_unit_test(No_seed_of_witnesses_and_moving_groups_breaks_an_invariant),
         cmocka_unit_test(Lease_times_change_under_faults),
         cmocka_unit_test(G6_the_only_member_moves_and_an_old_list_holds_a_newcomer_back),

@@ -265,7 +265,9 @@ static void judge_state(struct tn__log_judge *judge, const struct tn__sight *sig
         }
         return;
     }
-    uint64_t ahead = number > own->covered ? number : own->covered;
+    /* G12: a first state has its source's machine, which may be ahead of the checkpoint's slot. */
+    uint64_t first = judged->has_first_state ? judged->origin.ahead : 0;
+    uint64_t ahead = tn__larger(number, tn__larger(own->covered, first));
     uint32_t key = tn__judged_key_of_slot(judge, own->key, ahead);
     const struct tn__registers expected =
         tn__world_has_former(&own->process->data, group) && ahead > number

@@ -70,7 +70,7 @@ struct tn__judged_origin {
     uint32_t leftovers_count;
     uint64_t kept_min; /* the leftovers up to this slot must be kept */
     uint64_t kept_max; /* none after this slot may be */
-    bool is_ahead;     /* the survivor's machine had slots that its log did not have as committed */
+    uint64_t ahead;    /* the slot of the survivor's machine, if above its commit index; else 0 */
 };
 
 struct tn__judged_slot {
@@ -200,10 +200,10 @@ struct tn__judged_group {
     bool has_no_founders; /* that founding names no voters */
     uint32_t placed_in;   /* G8: the version of its first placement; 0: it has none */
     struct tn__placement placement; /* the newest one that is decided; version 0: none */
-    uint64_t names;        /* of all members that it has had since, by tn__judged_name_bit() */
-    uint64_t recorded_in;  /* G7: the slot of the record; 0: there is none */
-    uint32_t window_slots; /* of the record, or else of the world's options */
-    uint32_t mode;         /* of the record */
+    uint64_t names;         /* of all members that it has had since, by tn__judged_name_bit() */
+    uint64_t recorded_in;   /* G7: the slot of the record; 0: there is none */
+    uint32_t window_slots;  /* of the record, or else of the world's options */
+    uint32_t mode;          /* of the record */
     bool awaits_refounding; /* G12: by the newest placement */
     uint32_t ids_at_end;    /* the cluster's members at that placement, as bits of their ids */
     bool is_refounded;      /* a later key is */
@@ -232,7 +232,7 @@ struct tn__log_judge {
     uint32_t formers_count;
     struct tn__judged_first_state *first_states;
     uint32_t first_states_count;
-    tn_member_set ever_harmed; /* disks that have lied since their member was admitted */
+    tn_member_set ever_harmed;            /* disks that have lied since their member was admitted */
     struct tn__log_operation *operations; /* by name - 1 */
     uint64_t operations_count;
     tn_member_set harmed; /* disks that have lied, until a start finds all their groups whole */

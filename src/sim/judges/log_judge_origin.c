@@ -71,7 +71,7 @@ struct tn__judged_origin tn__judge_origin(struct tn__log_judge *judge,
     struct tn__judged_origin origin = {.decided = tn__larger(found->committed, found->covered),
                                        .kept_min = find_kept_min(judge, found)};
     origin.kept_max = find_kept_max(judge, found, origin.decided);
-    origin.is_ahead = found->covered > found->committed;
+    origin.ahead = found->covered > found->committed ? found->covered : 0;
     for (uint32_t i = 0; i < found->entries_count; i++) {
         const struct tn_log_entry *entry = &found->entries[i];
         origin.leftovers = tn__grown(origin.leftovers, i, sizeof(origin.leftovers[0]));
@@ -81,7 +81,7 @@ struct tn__judged_origin tn__judge_origin(struct tn__log_judge *judge,
                                          .value = tn__judged_value_of(judge, &entry->value)};
     }
     uint64_t *counts = judge->world->counts.changes;
-    counts[TN_CHANGE_SURVIVOR_AHEAD] += origin.is_ahead;
+    counts[TN_CHANGE_SURVIVOR_AHEAD] += origin.ahead != 0;
     counts[TN_CHANGE_SURVIVOR_GAP] +=
         found->entries_count > 0 && found->entries[found->entries_count - 1].slot > origin.kept_max;
     origin.kept_min = tn__larger(origin.kept_min, found->printed);
@@ -169,10 +169,10 @@ static void follow_ended_ids(struct tn__judged_group *group, const struct tn__on
  * requests, and the record of the window and the mode (G7). */
 static void follow_choices(struct tn__judged_group *group, const struct tn__system_state *system)
 {
-    if (group->origin.is_ahead) {
+    if (group->origin.ahead != 0) {
         follow_ended_ids(group, &system->once);
     }
-    if (group->origin.is_ahead || group->recorded_in == 0) {
+    if (group->origin.ahead != 0 || group->recorded_in == 0) {
         group->recorded_in = system->configurations.recorded != 0 ? system->slot : 0;
         group->window_slots = system->configurations.list[0].window_slots;
         group->mode = system->configurations.list[0].mode;

@@ -48,6 +48,11 @@ bool tn__replica_take_placements(struct tn__replica *replica)
             /* A founding is committed, so the next proposal need not wait. */
             members->proposed_until = 0;
         }
+        if (at->placement.version != 0 && members->roster.version == members->roster.founded &&
+            at->placement.version < members->roster.founded) {
+            /* G4: the survivor's node file may lack the lost cluster's first placement. */
+            members->roster.placed = members->roster.founded;
+        }
         for (uint32_t i = 0; i < at->count; i++) {
             make_due(replica, at->keys[i]);
             members->has_deletions |= tn__replica_has_deleted(replica, at->keys[i]);
