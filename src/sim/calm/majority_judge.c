@@ -38,8 +38,8 @@ struct steady_writer {
 struct majority_trial {
     struct tn__world *world;
     struct tn__log_judge *logs;
-    uint32_t caller;     /* the process that writes */
-    tn_time election_ns; /* by which a pause may be longer */
+    uint32_t caller;  /* the process that writes */
+    tn_time pause_ns; /* that the fault may add to a write */
     struct steady_writer writers[TN_WORLD_GROUPS_MAX];
 };
 
@@ -75,7 +75,7 @@ static void poll_writer(struct majority_trial *trial, uint32_t group)
 {
     struct tn__world *world = trial->world;
     struct steady_writer *writer = &trial->writers[group];
-    tn_time bound = TN_SPACE_PAUSE_NS + trial->election_ns + USUAL_NS;
+    tn_time bound = trial->pause_ns + USUAL_NS;
     if (world->now - writer->completed_at > bound) {
         tn__world_object(world, trial->caller, "space.pause",
                          "group %u: one member has paused the writes for over %" PRIu64 " ns",
@@ -116,7 +116,7 @@ static void try_hung_save(struct majority_trial *trial, uint32_t leader)
 {
     struct tn__world *world = trial->world;
     /* A leader keeps the deadline that its program has seen. Then its successor needs a lease. */
-    trial->election_ns = 2 * tn__larger(world->options.lease.tables[0].proposer_ns, ELECTION_NS);
+    trial->pause_ns += 2 * tn__larger(world->options.lease.tables[0].proposer_ns, ELECTION_NS);
     world->conditions.of[leader].is_save_hung = true;
     tn__world_show_fault(world, leader, "save() hangs");
     write_steadily(trial);
@@ -140,6 +140,19 @@ static void try_slow_links(struct majority_trial *trial, uint32_t follower)
     write_steadily(trial);
 }
 
+/* Each write of its disk takes 0.2, 0.8, 3.2, 13 or 51 s. */
+static void try_slow_witness(struct majority_trial *trial, uint32_t witness)
+{
+    struct tn__world *world = trial->world;
+    uint64_t steps = tn__random_below(&world->random, 5);
+    trial->pause_ns = 0;
+    world->conditions.of[witness].write_ns = 200 * TN_MILLISECOND << 2 * steps;
+    tn__world_show_fault(world, witness, "its disk is slow");
+    write_steadily(trial);
+    world->conditions.of[witness].write_ns = 0;
+    tn__world_show_fault(world, witness, "ends");
+}
+
 /* TN_WORLD_NONE: the set is empty. */
 static uint32_t pick_process(struct tn__world *world, tn_member_set processes)
 {
@@ -157,7 +170,9 @@ void tn__majority_judge_try(struct tn__world *world, struct tn__log_judge *logs)
 {
     tn_member_set full = 0;
     tn_member_set leaders = 0; /* of any group */
+    uint32_t witness = TN_WORLD_NONE;
     for (uint32_t i = 0; i < world->nodes_count; i++) {
+        witness = tn__world_is_member(world, i) && tn__world_is_witness(world, i) ? i : witness;
         full |= tn__world_is_full(world, i) ? 1U << i : 0;
         for (uint32_t g = 0; g + 1 < world->options.groups_count; g++) {
             leaders |= tn__world_log_status(world, i, g).ready != 0 ? 1U << i : 0;
@@ -166,9 +181,15 @@ void tn__majority_judge_try(struct tn__world *world, struct tn__log_judge *logs)
     tn_member_set followers = full & ~leaders;
     bool hangs = leaders != 0 && (followers == 0 || tn__random_below(&world->random, 2) == 0);
     uint32_t faulty = pick_process(world, hangs ? leaders : followers);
-    struct majority_trial trial = {
-        .world = world, .logs = logs, .caller = pick_process(world, full & ~(1U << faulty))};
+    struct majority_trial trial = {.world = world,
+                                   .logs = logs,
+                                   .caller = pick_process(world, full & ~(1U << faulty)),
+                                   .pause_ns = TN_SPACE_PAUSE_NS};
     tn_assert(trial.caller != TN_WORLD_NONE); /* witnesses are a minority of three or more */
     world->options.space.save_ns = SAVE_NS;
-    (hangs ? try_hung_save : try_slow_links)(&trial, faulty);
+    if (witness != TN_WORLD_NONE && world->options.seed % 4 == 0) {
+        try_slow_witness(&trial, witness);
+    } else {
+        (hangs ? try_hung_save : try_slow_links)(&trial, faulty);
+    }
 }

@@ -1,9 +1,9 @@
 /* One member never stops a sound majority (K9). This is a trial at the end of a calm world with the
- * advised disks. One full member gets one of two faults, while another writes steadily to each
- * group:
+ * advised disks. One member gets a fault, while another writes steadily to each group:
  *
  *   - It leads, and its save() hangs. So its log soon waits for ever.
  *   - It follows, and the links to it are so slow that it needs copies of checkpoints.
+ *   - It is a witness, and its disk is slow, or hangs for the whole trial. That allows no pause.
  *
  * A *pause* is a time in which a group completes no write for longer than a sound cluster needs.
  *
@@ -14,8 +14,8 @@
 
 #include "sim/judges/log_judge.h"
 
-/* All members run, and no other calls are made. Afterwards save() works again. Slow links stay
- * slow, because their member must catch up once the writes have ended. */
+/* All members run, and no other calls are made. Afterwards save() and the disk work again. Slow
+ * links stay slow, because their member must catch up once the writes have ended. */
 void tn__majority_judge_try(struct tn__world *world, struct tn__log_judge *logs);
 
 #endif
