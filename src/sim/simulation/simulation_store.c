@@ -267,11 +267,26 @@ void tn__simulation_await_stores(struct tn__simulation *simulation)
     tn__simulation_await_equality(simulation, is_whole, "converged");
 }
 
+static void refuse_expiries(struct tn__world *world, bool refuses)
+{
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        struct tn__world_service *host = tn__world_service(world, i);
+        if (host != NULL) {
+            host->refuses_expiry = refuses;
+        }
+    }
+}
+
 void tn__simulation_try_store(struct tn__simulation *simulation)
 {
     struct tn__world *world = simulation->world;
     tn__simulation_await_stores(simulation);
     leave_behind(simulation);
+    if (!simulation->swarm.has_jobs && world->options.seed % 8 == 0) {
+        refuse_expiries(world, true); /* lease.P3: the leader must propose them again */
+        run_for(simulation, 5 * TN_SECOND);
+        refuse_expiries(world, false);
+    }
     tn__service_judge_calm(simulation->service, true);
     tn__simulation_await_callers(simulation, "liveness");
     uint32_t process = draw_sound_server(world);

@@ -236,6 +236,10 @@ static void propose(void *context, struct tn__etcd_ask *ask, tn_time timeout)
     if (host->is_stopped) {
         return;
     }
+    if (host->refuses_expiry && ask->leader_version != 0) {
+        end_attempt(errand, TN_ERROR_BUSY);
+        return;
+    }
     bool registers = ask->state == TN_ETCD_ASK_REGISTERS;
     const struct tn__world_proposal proposal = {.client = ask->client,
                                                 .sequence = registers ? 0 : ask->sequence,

@@ -195,6 +195,7 @@ struct tn__world_service {
     /* The value of `follows` that was last passed to tn__replica_await(). While it is true, the
      * replica applies committed entries without delay, because the service waits for changes. */
     bool is_awaited;
+    bool refuses_expiry; /* a proposal that names the leader's version finds a full queue */
     struct tn__service service;
 };
 
