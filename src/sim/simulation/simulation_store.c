@@ -137,16 +137,16 @@ static void hinder(struct tn__simulation *simulation, uint32_t process)
     tn__service_judge_calm(simulation->service, true);
 }
 
-/* A running member with watchers, if the others can go on without it, and drop their slots at a
- * checkpoint. TN_WORLD_NONE: there is none. */
-static uint32_t find_watched(const struct tn__world *world)
+/* A running member with watchers or users, if the others can go on without it, and drop their slots
+ * at a checkpoint. TN_WORLD_NONE: there is none. */
+static uint32_t find_watched(const struct tn__world *world, bool has_users)
 {
     bool may_pass = world->lasting == 0 && world->options.nodes_count >= 3 &&
                     world->options.checkpoint_bytes != 0 &&
                     world->options.keep_slots <= KEPT_SLOTS_MAX;
     for (uint32_t i = 0; i < world->nodes_count && may_pass; i++) {
         const struct tn__world_service *host = tn__world_service(world, i);
-        if (host != NULL && host->service.watch_count.watchers > 0) {
+        if (host != NULL && (has_users || host->service.watch_count.watchers > 0)) {
             return i;
         }
     }
@@ -155,10 +155,10 @@ static uint32_t find_watched(const struct tn__world *world)
 
 /* The others drop the slots that a paused member has missed, and its connections end. So it loads a
  * checkpoint while it has clients, and while the store is already ahead of that checkpoint. */
-static void leave_behind(struct tn__simulation *simulation)
+static void leave_behind(struct tn__simulation *simulation, bool has_users)
 {
     struct tn__world *world = simulation->world;
-    uint32_t process = find_watched(world);
+    uint32_t process = find_watched(world, has_users);
     if (process == TN_WORLD_NONE || has_failed(simulation)) {
         return;
     }
@@ -281,7 +281,11 @@ void tn__simulation_try_store(struct tn__simulation *simulation)
 {
     struct tn__world *world = simulation->world;
     tn__simulation_await_stores(simulation);
-    leave_behind(simulation);
+    /* Few of these checkpoints have other permissions than the member, so there are more. */
+    bool has_users = !simulation->swarm.has_jobs && simulation->swarm.callers.has_auth != 0;
+    for (uint32_t i = has_users ? 12 : 1; i > 0; i--) {
+        leave_behind(simulation, has_users);
+    }
     if (!simulation->swarm.has_jobs && world->options.seed % 8 == 0) {
         refuse_expiries(world, true); /* lease.P3: the leader must propose them again */
         run_for(simulation, 5 * TN_SECOND);
