@@ -41,7 +41,7 @@ class _Stream:
         self._reports_compactions = bool(revision)
         self._reading = threading.RLock()  # the library frees an event at the next read
         self._why = why
-        # While this is set, each PUT goes into it. Only the last one that is ready is also returned.
+        # While this is set, each PUT goes into it. Only the last that is ready is returned.
         self.listed: dict[str, Pair] | None = None
         client.process.start_reporter()
 

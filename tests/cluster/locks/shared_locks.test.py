@@ -341,7 +341,8 @@ def main():
     else:
         servers.append(start_etcd())
     for server in servers:
-        for part in (readers_and_a_writer, readers_and_other_keys, limit, excludes_etcdctl, unlocks):
+        for part in (readers_and_a_writer, readers_and_other_keys, limit, excludes_etcdctl,
+                     unlocks):
             part(server)
     with_authentication(servers[0])
     very_many_keys()

@@ -31,7 +31,7 @@ static const struct tn__durable_mode modes[] = {
     {.kind = TN_DURABLE_FOREIGN, .is_like_reader = true}};
 #define MODES ((uint8_t)(sizeof(modes) / sizeof(modes[0])))
 
-/* A client that ARRIVES reads all earlier keys that it may not skip. One that is WOKEN reads windows. */
+/* A client that ARRIVES reads all earlier keys that it may not skip. A WOKEN one reads windows. */
 enum phase { ARRIVES, WOKEN, HOLDS, REFUSED, WATCHES };
 
 struct queue {

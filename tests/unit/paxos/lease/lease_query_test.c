@@ -4,7 +4,7 @@
  * each history in which a majority has a lease or is in its restart wait at each instant: any
  * acceptor may accept, lose its lease, or restart. That covers renewals, moves and adoptions. A
  * report and its arrival are separate steps. A full table may drop the name whenever it is free.
- * The query runs at a node whose own acceptor reports first, or at one whose acceptor is not asked. */
+ * The querying node's own acceptor reports first, or is not asked. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
