@@ -223,8 +223,9 @@ static bool parse_item(struct parser *parser, json_t *container, uint32_t depth)
         return false;
     }
     char short_name[SHORT_KEY_BYTES];
-    json_t *key = NULL;
-    if (!parse_short_key(parser, short_name) && (key = parse_string(parser)) == NULL) {
+    bool is_short = parse_short_key(parser, short_name);
+    json_t *key = is_short ? NULL : parse_string(parser);
+    if (!is_short && key == NULL) {
         return false;
     }
     const char *name = key != NULL ? json_string_value(key) : short_name;

@@ -309,7 +309,10 @@ def with_authentication(server):
         server.run(*words.split())
     lock = server.run("lock", "--shared", "--detach", "--ttl", "10m", "--label", "me", "guarded",
                       *user)[1].strip()
-    status, _, err = server.run("who", "guarded")
+    status, out, err = server.run("who", "guarded")
+    server.check("who_does_not_call_it_free", "may have" in out and "free" not in out, out)
+    out = server.run("who", "guarded", "--json")[1]
+    server.check("nor_does_its_json", last_object(out).get("durable_unknown") is True, out)
     server.check("who_warns_if_it_may_not_read_the_store", status == 0 and "may be missing" in err
                  and "--user" in err, err)
     server.check("and_takes_a_user", "by me" in server.run("who", "guarded", *user)[1])

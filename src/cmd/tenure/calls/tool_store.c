@@ -23,7 +23,8 @@ static const char *advise(enum tn__answer_reason reason)
             "up: try another member, and see tenure status",
         [TN_REFUSED_CORRUPT] = "The alarm CORRUPT is raised. When the store's data is known to be "
                                "right, run tenure alarm disarm",
-        [TN_REFUSED_COMPACTED] = "The store has no older revisions any more: give a later --rev",
+        [TN_REFUSED_COMPACTED] =
+            "The store has no older revisions any more. With --rev, give a later one",
         [TN_REFUSED_FUTURE_REVISION] =
             "The store has not reached that revision: give an earlier --rev",
         [TN_REFUSED_LEASE_NOT_FOUND] = "It has ended. tenure lease grant makes a new one",

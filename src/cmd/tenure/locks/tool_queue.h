@@ -14,7 +14,7 @@
  *
  * If `member` is NULL, the reads are linearizable, and a failure is returned as the exit status. To
  * supplement a list of the locks of tenure's own API (/v1), pass the server's response to
- * /v1/status as `member`. The reads are then serializable, and a failure is only a warning.
+ * /v1/status as `member`. The reads are then serializable, and a failure prints only a warning.
  */
 int tn__queue_find(struct tn__tool *tool, const char *name, bool is_prefix, const json_t *member,
                    json_t *locks);

@@ -34,8 +34,9 @@ static const char *advise(enum tn__answer_reason reason)
     if (reason == TN_REFUSED_NO_USER) {
         return "Give --user NAME";
     }
-    return reason == TN_REFUSED_DENIED ? "Give a name or a --prefix that this user may read"
-                                       : "Try --durable";
+    return reason == TN_REFUSED_DENIED
+               ? "Give a user who may read the keys below NAME/, or for `locks` a --prefix"
+               : "Try --durable";
 }
 
 /* Send a read to the store. Takes ownership of `request`. `*answer` gets the response, and is valid
@@ -278,7 +279,7 @@ int tn__queue_find(struct tn__tool *tool, const char *name, bool is_prefix, cons
     if (tn__json_flag(member, "witness")) {
         tn__cmd_print(stderr, "tenure: durable locks are missing here, because this member is a "
                               "witness. Ask a full member\n");
-        return TN_CMD_DONE;
+        return TN_CMD_FAILED;
     }
     /* Skip the search if the store has no keys. The store is opened on first use, and a read would
      * open it in a cluster that has never used it. */
@@ -295,7 +296,7 @@ int tn__queue_find(struct tn__tool *tool, const char *name, bool is_prefix, cons
         status = add_lock(&search, json_object_iter_key(at), locks);
     }
     json_decref(names);
-    return search.is_optional ? TN_CMD_DONE : status;
+    return status;
 }
 
 /* ---- Text ------------------------------------------------------------------------------------ */

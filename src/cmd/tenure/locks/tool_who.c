@@ -176,8 +176,10 @@ static int find_lock(struct tn__tool *tool, const char *table, json_t **member, 
     return TN_CMD_DONE;
 }
 
-/* `locks` has one entry for each table. The name is called free only if no lock of it is in use. */
-static void show_all_of_name(const json_t *locks, const json_t *durable, const json_t *status)
+/* `locks` has one entry for each table. The name is called free only if no lock of it is in use,
+ * and its keys were read. */
+static void show_all_of_name(const json_t *locks, const json_t *durable, bool lacks_keys,
+                             const json_t *status)
 {
     const json_t *first = json_array_get(locks, 0);
     const json_t *leader = NULL; /* whose holder has the first table's lock, too */
@@ -201,7 +203,10 @@ static void show_all_of_name(const json_t *locks, const json_t *durable, const j
         }
         tn__holders_print_waiters(NULL, lock, "  waiting: ", "  waiting: ");
     }
-    if (is_free) {
+    if (is_free && lacks_keys) {
+        tn__cmd_print(stdout, "%s may have a durable lock. This member knows of no plain one\n",
+                      tn__json_text(first, "name", "?"));
+    } else if (is_free) {
         show_who(first);
     }
     tn__queue_print(durable);
@@ -227,9 +232,8 @@ int tn__tool_who(struct tn__tool *tool)
     json_t *locks = json_array();
     json_t *durable = json_array();
     int status = find_lock(tool, table, &member, locks);
-    if (status == TN_CMD_DONE && table == NULL) {
-        tn__queue_find(tool, tool->name, false, member, durable);
-    }
+    bool lacks_keys = status == TN_CMD_DONE && table == NULL &&
+                      tn__queue_find(tool, tool->name, false, member, durable) != TN_CMD_DONE;
     for (size_t i = 0; status == TN_CMD_DONE && other_table(tool, member, i) != NULL; i++) {
         status = find_lock(tool, other_table(tool, member, i), &member, locks);
     }
@@ -238,9 +242,12 @@ int tn__tool_who(struct tn__tool *tool)
         if (json_array_size(durable) > 0) {
             json_object_set(lock, "durable", json_array_get(durable, 0));
         }
+        if (lacks_keys) {
+            json_object_set_new(lock, "durable_unknown", json_true());
+        }
         tn__tool_print(json_incref(lock));
     } else if (status == TN_CMD_DONE) {
-        show_all_of_name(locks, json_array_get(durable, 0), member);
+        show_all_of_name(locks, json_array_get(durable, 0), lacks_keys, member);
     }
     json_decref(durable);
     json_decref(locks);
@@ -392,7 +399,9 @@ static int list_locks(struct tn__tool *tool, const char *prefix)
         status = list_own_locks(&listing, listing.in_table, prefix);
     }
     if (status == TN_CMD_DONE && table == NULL) {
-        status = tn__queue_find(tool, prefix == NULL ? "" : prefix, true, listing.status, durable);
+        int found =
+            tn__queue_find(tool, prefix == NULL ? "" : prefix, true, listing.status, durable);
+        status = listing.status == NULL ? found : TN_CMD_DONE; /* else it has warned */
     }
     if (!tool->json) {
         for (size_t i = 0; i < json_array_size(durable); i++) {

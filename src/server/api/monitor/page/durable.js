@@ -25,7 +25,8 @@ function modeOf({key, lease}, name) {
 function holdsLock(queue, position) {
     const mode = queue[position].mode;
     const most = mode.startsWith("limit") ? Number(mode.slice(5)) : 1;
-    const earlier = queue.slice(0, position), readers = `${lockNameOf(queue[position].key)}/shared-`;
+    const earlier = queue.slice(0, position);
+    const readers = `${lockNameOf(queue[position].key)}/shared-`;
     return mode === "shared" ? earlier.every(bid => bid.key.startsWith(readers))
         : position < most && earlier.every(bid => bid.mode === mode);
 }
