@@ -26,7 +26,7 @@ _inboxes = _per_process(weakref.WeakValueDictionary)  # by the id of the event l
 
 
 class _Mailbox(ctypes.Structure):
-    """struct tn_mailbox of src/node/entry/mailbox.c."""
+    """struct tn_mailbox of src/node/entry/mailbox.h."""
     _fields_ = [("result", ctypes.c_void_p), ("proposal", ctypes.c_void_p),
                 ("descriptor", ctypes.c_int)]
 

@@ -1,24 +1,15 @@
 /* Proposals of tenure.node whose result goes into a mailbox. A callback in Python would make the
  * loop wait for the interpreter's lock, and the member would renew no lease meanwhile.
  *
- * The functions are exported for the binding only, so no header has them. The Python package
- * accepts later libraries, so they and the struct never change. */
+ * The functions are exported for the binding only, so no public header has them. The Python
+ * package accepts later libraries, so they and the struct never change. */
 #define _GNU_SOURCE
+#include "node/entry/mailbox.h"
+
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
-
-#include <tenure/group.h>
-
-/* The binding owns it. After a proposal was accepted, it keeps it until `result` is set. */
-struct tn_mailbox {
-    struct tn_proposal_result *_Atomic result; /* a copy, with its bytes. NULL: none has come */
-    struct tn_proposal *proposal;              /* NULL: the value was refused */
-    /* An eventfd that is signalled after `result` is set. The mailbox may be gone by then, so the
-     * binding never closes it. */
-    int descriptor;
-};
 
 /* As tn_group_propose(). */
 TN_EXPORT int tn_mailbox_propose_sized(const struct tn_size *sizes, struct tn_group *group,

@@ -48,7 +48,7 @@ def layouts():
         expected.append(f"{c_text} {value}")
 
     for struct in structs:
-        name = f"struct {struct.__name__}"
+        name = f"struct {struct.__name__}".replace("_Mailbox", "tn_mailbox")
         may_grow = struct.__name__ in tenure.node._SIZES
         compare(f"sizeof({name}) {'>=' if may_grow else '=='} {ctypes.sizeof(struct)}", 1)
         for field, _ in struct._fields_:
@@ -90,7 +90,8 @@ def layouts():
             compare(f"sizeof(struct {name}) < {size}", 1)
     source = SCRATCH / "layout.c"
     source.write_text("#include <stdio.h>\n#include <tenure/tenure.h>\n#include <tenure/sim.h>\n"
-                      '#include "common/node_base/sizes.h"\nint main(void) {\n' +
+                      '#include "common/node_base/sizes.h"\n#include "node/entry/mailbox.h"\n'
+                      "int main(void) {\n" +
                       "\n".join(lines) + "\nputs(TN_VERSION_TEXT);\nreturn 0;\n}\n")
     status, _, complaint = run(["cc", "-I", str(SOURCE / "include"), "-I", str(SOURCE / "src"),
                                 "-o", str(SCRATCH / "layout"), str(source)])
