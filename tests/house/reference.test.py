@@ -27,7 +27,8 @@ with tempfile.TemporaryDirectory() as folder:
 text = " ".join(html.unescape(re.sub(r"<[^>]*>", "", pages)).split())
 exported = re.findall(r"(?m)^ +(tn_\w+?)(?:_sized)?;", "".join(
     path.read_text() for path in SOURCE.glob("packaging/*.map")))
-missing = [name for name in exported if f"{name} (" not in text]
+FOR_PYTHON = ("tn_mailbox_clear", "tn_mailbox_propose")  # no public header has these
+missing = [name for name in exported if f"{name} (" not in text and name not in FOR_PYTHON]
 suite.check("each_function_is_there", len(exported) > 50 and not missing, missing)
 for kind, words in (("file", "Your state machine in tenure's simulator"),
                     ("function", "Add the regular file at path"),

@@ -120,7 +120,8 @@ def a_key_of_another_form_is_a_writer(name, store):
     for rest in (f"{lease:x}", "plain", f"inner/shared-{lease:x}", f"shared-{lease + 1:x}",
                  f"limit02-{lease:x}"):
         store.post("kv/put", key=encoded(f"{name}/{rest}"), lease=lease)
-        assert all(store.is_taken(name, options) for options in (WRITER, SHARED, TWO)), rest
+        assert store.is_taken(name, WRITER) and store.is_taken(name, TWO), rest
+        assert store.is_taken(name, SHARED) != rest.startswith("shared-"), rest
         store.post("kv/deleterange", key=encoded(f"{name}/{rest}"))
     assert not store.is_taken(name, WRITER)
 
