@@ -153,10 +153,11 @@ def the_tool_reads_tls_records_that_take_longer_than_a_share(members):
 
 def trickle_for_a_lease_and_a_half(links):
     """An answer takes longer than the lease. Bytes of it arrive during each request to another
-    member, so it looks like a late answer."""
+    member, so it looks like a late answer. The lease lasts fifty round trips to those members, as
+    the manual demands for an adoption."""
     before = links[0].carried["down"]
-    links[0].rates["down"] = 1 / TICK
-    links[1].delay = links[2].delay = TICK
+    links[0].rates["down"] = 1.9 / TICK  # single bytes, with less than a round trip between them
+    links[1].delay = links[2].delay = LEASE / 100
     time.sleep(1.5 * LEASE)
     assert links[0].carried["down"] > before
 
