@@ -1,6 +1,8 @@
 # Every bench/<what>_bench.c is one program, build/bench/<what>_bench; bench/run.py runs them.
 # What they share is in bench/cluster.c: a cluster of three processes on loopback.
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
+# A RUNPATH yields to LD_LIBRARY_PATH, by which the scripts load another build's library.
+add_link_options(LINKER:--enable-new-dtags)
 add_library(tn_bench STATIC cluster.c)
 target_link_libraries(tn_bench PUBLIC tenure_judges)
 file(GLOB bench_sources CONFIGURE_DEPENDS *_bench.c)
