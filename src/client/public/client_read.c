@@ -143,7 +143,7 @@ struct listing {
 static void *reserve(struct listing *listing, size_t bytes)
 {
     if (listing->bytes + bytes > listing->capacity) {
-        size_t capacity = listing->bytes + listing->bytes / 4 + bytes;
+        size_t capacity = 2 * listing->bytes + bytes; /* the unused part is never touched */
         struct tn_list *list = realloc(listing->list, capacity);
         if (list == NULL) {
             return NULL;
