@@ -257,8 +257,9 @@ struct tn_write {
     /* The store deletes the key when the guard is released, or expires. Each later put of the key
      * must repeat this, or the key stays for ever. */
     bool ends_with_guard;
-    bool is_prefix; /* with `is_delete` and no condition: delete all keys that begin with `key` */
-    bool reserved[4];
+    bool is_prefix;  /* with `is_delete` and no condition: delete all keys that begin with `key` */
+    bool ends_locks; /* with `is_prefix`: also the keys of durable locks, whose holders run on */
+    bool reserved[3];
     tn_time ttl_ns;   /* not 0: the store deletes the key after this time */
     size_t key_bytes; /* not 0: the length of `key`, which may then have any bytes */
 };
@@ -271,6 +272,10 @@ struct tn_write {
  * holder still has it, so a former holder can't write, however long it was paused. After a forced
  * unlock the check fails at once, but keys that end with the guard stay until it is released or
  * expires. A guarded write can't put a key below "NAME/": it would count as a waiter of the lock.
+ *
+ * Without `ends_locks`, a prefix that covers a durable lock is TN_ERROR_CONFLICT. That check counts
+ * as a condition, and needs the right to read the prefix. It also gives that error if the prefix
+ * has keys with leases, and gets new keys during each of 10 attempts.
  *
  * A TTL is rounded up to whole seconds, and to the servers' minimum. It begins during the call.
  * Keys with the same TTL get one new lease, which counts against the user's limit of leases until

@@ -182,10 +182,12 @@ class Client:
         return self.write([put], guard, timeout=timeout)
 
     def delete(self, key: str | bytes, *, prefix: bool = False, if_revision: int | None = None,
-               guard: Guard | DurableLock | None = None, timeout: float | None = None) -> int:
+               guard: Guard | DurableLock | None = None, ends_locks: bool = False,
+               timeout: float | None = None) -> int:
         """Delete a key, and return whether it has existed. With `prefix`, delete all keys that
-        begin with it, and return their number. The other options are those of put()."""
-        delete = Delete(key, if_revision, prefix)
+        begin with it, and return their number. A prefix that covers a durable lock raises Conflict,
+        unless `ends_locks` is set. The other options are those of put()."""
+        delete = Delete(key, if_revision, prefix, ends_locks)
         return _run(_delete(self._access, _BLOCKING, delete, guard, timeout))
 
     def write(self, writes: Iterable[Put | Delete], guard: Guard | DurableLock | None = None, *,

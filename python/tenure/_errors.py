@@ -57,7 +57,8 @@ def _printable(text: str) -> str:
 
 
 class Conflict(Error):
-    """The condition on `key` does not hold. Nothing was written."""
+    """The condition on `key` does not hold, or this prefix may cover a durable lock. Nothing was
+    written."""
     key: str
 
 

@@ -65,6 +65,7 @@ def _fill(change: _Write, write: Put | Delete) -> None:
         if write.prefix and write.if_revision is not None:
             raise ValueError(f"the prefix {_quoted(key)} has no revision: leave out if_revision")
         change.is_delete, change.is_prefix = True, write.prefix
+        change.ends_locks = write.ends_locks
         return
     change.value = value = _bytes("value", write.value)
     change.value_bytes, change.ends_with_guard = len(value), write.ends_with_guard

@@ -72,8 +72,8 @@ class _List(Structure):
 class _Write(Structure):
     _fields_ = [("key", c_char_p), ("value", c_char_p), ("value_bytes", c_size_t),
                 ("revision", c_int64), ("is_conditional", c_bool), ("is_delete", c_bool),
-                ("ends_with_guard", c_bool), ("is_prefix", c_bool), ("reserved", c_bool * 4),
-                ("ttl_ns", c_uint64), ("key_bytes", c_size_t)]
+                ("ends_with_guard", c_bool), ("is_prefix", c_bool), ("ends_locks", c_bool),
+                ("reserved", c_bool * 3), ("ttl_ns", c_uint64), ("key_bytes", c_size_t)]
 
 
 class _WatchEvent(Structure):

@@ -85,6 +85,7 @@ class Delete:
     key: str | bytes
     if_revision: int | None = None
     prefix: bool = False
+    ends_locks: bool = False
 
 
 @dataclasses.dataclass(frozen=True)

@@ -96,8 +96,8 @@ class Client:
 
     async def delete(self, key: str | bytes, *, prefix: bool = False,
                      if_revision: int | None = None, guard: Guard | DurableLock | None = None,
-                     timeout: float | None = None) -> int:
-        delete = Delete(key, if_revision, prefix)
+                     ends_locks: bool = False, timeout: float | None = None) -> int:
+        delete = Delete(key, if_revision, prefix, ends_locks)
         return await _delete(self._access, _IN_TASK, delete, guard, timeout)
 
     async def write(self, writes: Iterable[Put | Delete], guard: Guard | DurableLock | None = None,

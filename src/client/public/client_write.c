@@ -4,18 +4,26 @@
  *     success   the changes
  *     failure   a read of each compared key, which shows what has not held
  *
- * Keys with a TTL need leases: see client/keys/ttl_leases.h. */
+ * Keys with a TTL need leases: see client/keys/ttl_leases.h. A deletion by prefix adds a comparison,
+ * and may need several attempts: see client/keys/deletion_check.h. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <tenure/version.h>
 
 #include "common/base/numbers.h"
+#include "client/keys/deletion_check.h"
 #include "client/keys/ttl_leases.h"
 #include "client/public/client_internal.h"
 #include "common/os/clock.h"
+
+#define SKIP_CHECK "set ends_locks"
+
+/* No error has this value. Nothing was written, although the guard and all conditions hold. */
+#define CHECK_HAS_FAILED 1
 
 struct changes {
     const uint8_t *writes; /* an array of struct tn_write, as the program was compiled */
@@ -111,6 +119,9 @@ static const char *flaw_of(const struct tn_write *write, const struct tn__write_
 {
     if (write->value == NULL && write->value_bytes > 0) {
         return "the value is NULL, but has a length";
+    }
+    if (write->ends_locks && !write->is_prefix) {
+        return "ends_locks is only for a deletion by prefix";
     }
     if (write->is_delete) {
         return write->value_bytes > 0 || write->ends_with_guard || write->ttl_ns != 0
@@ -217,7 +228,8 @@ static bool add_condition(const struct tn_write *write, json_t *compare, json_t 
 }
 
 /* NULL: out of memory. */
-static json_t *make_transaction(const struct changes *changes, struct tn__ttl_leases *leases)
+static json_t *make_transaction(const struct changes *changes, json_t *checks,
+                                struct tn__ttl_leases *leases)
 {
     const struct tn__write_guard *guard = &changes->guard;
     json_t *compare = guard->key != NULL ? tn__write_guard_compares(guard) : json_array();
@@ -237,6 +249,10 @@ static json_t *make_transaction(const struct changes *changes, struct tn__ttl_le
             transaction = NULL;
         }
     }
+    if (transaction != NULL && checks != NULL && json_array_extend(compare, checks) != 0) {
+        json_decref(transaction);
+        return NULL;
+    }
     return transaction;
 }
 
@@ -254,7 +270,8 @@ static int explain_conflict(const struct tn_write *write, json_int_t revision, s
                         (int)tn__smaller(write->key_bytes, 300), write->key, state);
 }
 
-/* The error of a transaction whose branch "failure" has these responses. */
+/* The error of a transaction whose branch "failure" has these responses. TN_OK: the guard and all
+ * conditions hold. */
 static int explain_failure(const struct changes *changes, const json_t *responses, size_t *conflict,
                            struct tn__why why)
 {
@@ -280,7 +297,104 @@ static int explain_failure(const struct changes *changes, const json_t *response
             return explain_conflict(&write, revision, why);
         }
     }
-    return tn__why_fail(why, TN_ERROR_CONFLICT, "a condition does not hold: read the keys again");
+    return TN_OK;
+}
+
+/* ---- Deletions by prefix --------------------------------------------------------------------- */
+
+static bool is_checked(const struct tn_write *write)
+{
+    return write->is_prefix && !write->ends_locks;
+}
+
+static int begin_check(const struct changes *changes, struct tn__deletion_check *check,
+                       struct tn__why why)
+{
+    for (size_t i = 0; i < changes->count; i++) {
+        const struct tn_write write = write_at(changes, i);
+        if (is_checked(&write) &&
+            !tn__deletion_check_add(check, tn__json_range(write.key, write.key_bytes, true))) {
+            return tn__why_shortage(why, ENOMEM);
+        }
+    }
+    return TN_OK;
+}
+
+static int check_pairs(struct tn__deletion_check *check, const json_t *pairs,
+                       const struct tn_write *write, struct tn__why why)
+{
+    int error = TN_OK;
+    for (size_t i = 0; i < json_array_size(pairs) && error == TN_OK; i++) {
+        const json_t *pair = json_array_get(pairs, i);
+        struct tn__json_bytes key = tn__json_decode(pair, "key");
+        if (key.at == NULL) {
+            error = tn__why_shortage(why, ENOMEM);
+        } else if (tn__deletion_check_finds_lock(check, pair, key)) {
+            char prefix[201];
+            (void)snprintf(prefix, sizeof(prefix), "%.*s",
+                           (int)tn__smaller(write->key_bytes, sizeof(prefix) - 1), write->key);
+            error = tn__why_fail(why, TN_ERROR_CONFLICT, TN_DELETION_COVERS_LOCK, prefix, key.at,
+                                 SKIP_CHECK);
+        }
+        free(key.at);
+    }
+    return error;
+}
+
+/* Read the range `index` of the check, which is the prefix of `write`. Each page is read at the
+ * present revision, so a compaction does no harm. `end` 0: each page gets one round. */
+static int check_prefix(struct tn__channel *channel, struct tn__deletion_check *check, size_t index,
+                        const struct tn_write *write, tn_time end, struct tn__why why)
+{
+    struct tn__page page = {.range = tn__deletion_check_read(check, index),
+                            .limit = TN_PAGE_PAIRS_FIRST};
+    int64_t revision = 0;
+    int error = page.range != NULL ? TN_OK : tn__why_shortage(why, ENOMEM);
+    while (error == TN_OK && page.limit > 0) {
+        json_t *answer = NULL;
+        page.revision = 0;
+        error = tn__channel_read_page(channel, &page, end != 0 ? tn__client_time_left(end) : 0,
+                                      &answer, why);
+        revision = revision != 0 ? revision : page.revision;
+        error =
+            error == TN_OK ? check_pairs(check, json_object_get(answer, "kvs"), write, why) : error;
+        json_decref(answer);
+    }
+    free(page.after.at);
+    json_decref(page.range);
+    return error != TN_OK || tn__deletion_check_pass(check, index, revision)
+               ? error
+               : tn__why_shortage(why, ENOMEM);
+}
+
+/* After an attempt that has failed by the check. `conflict` gets the index of a prefix. */
+static int prepare_retry(struct tn__scope *scope, const struct changes *changes,
+                         struct tn__deletion_check *check, tn_time end, size_t *conflict)
+{
+    if (check->compares == NULL) {
+        return tn__why_fail(scope->why, TN_ERROR_CONFLICT,
+                            "a condition does not hold: read the keys again");
+    }
+    struct tn__channel *channel = tn__channel_take(scope->client);
+    if (channel == NULL) {
+        return tn__why_shortage(scope->why, ENOMEM);
+    }
+    channel->code[0] = '\0';
+    tn__caller_set_wakes(&channel->caller, scope->cancel, -1);
+    bool may_retry = tn__deletion_check_may_retry(check);
+    int error = TN_OK;
+    for (size_t i = 0, index = 0; i < changes->count && error == TN_OK; i++) {
+        const struct tn_write write = write_at(changes, i);
+        if (is_checked(&write)) {
+            error = may_retry ? check_prefix(channel, check, index++, &write, end, scope->why)
+                              : tn__why_fail(scope->why, TN_ERROR_CONFLICT, TN_DELETION_IS_OUTRUN,
+                                             SKIP_CHECK);
+            *conflict = error == TN_ERROR_CONFLICT ? i : 0;
+        }
+    }
+    memcpy(scope->code, channel->code, sizeof(scope->code));
+    tn__channel_return(channel);
+    return error;
 }
 
 /* ---- Sending --------------------------------------------------------------------------------- */
@@ -325,7 +439,7 @@ static int send_with_leases(struct tn__scope *scope, struct tn__call_request wri
     tn_time round_ns = client->options.timeout;
     tn_time limit_ns = timeout_ns != 0 ? timeout_ns : round_ns;
     tn_time cleanup_ns = tn__ttl_cleanup_ns(limit_ns, round_ns);
-    tn_time end = tn__client_deadline(limit_ns);
+    tn_time end = write.call_end != 0 ? write.call_end : tn__client_deadline(limit_ns);
     write.call_end = end - cleanup_ns;
     int error;
     do {
@@ -343,25 +457,24 @@ static int send_with_leases(struct tn__scope *scope, struct tn__call_request wri
                               "the TTL has passed before the write reached the store");
 }
 
-static int send_changes(struct tn__scope *scope, const struct changes *changes, tn_time timeout_ns,
-                        struct tn_result *result)
+/* One attempt. `end` is that of `timeout_ns`, or 0 with it. */
+static int try_changes(struct tn__scope *scope, const struct changes *changes, json_t *checks,
+                       tn_time timeout_ns, tn_time end, struct tn_result *result)
 {
-    int error = check_changes(changes, scope->why);
-    error = error == TN_OK ? tn__scope_check(scope) : error;
-    if (error != TN_OK) {
-        return error;
-    }
     json_t *answer = NULL;
     struct tn__ttl_leases leases = {0};
-    const struct tn__call_request request = {
-        .path = "/v3/kv/txn", .body = make_transaction(changes, &leases), .is_once = true};
-    error = leases.count > 0 && request.body != NULL
-                ? send_with_leases(scope, request, &leases, timeout_ns, &answer)
-                : tn__client_request(scope, request, timeout_ns, &answer);
+    const struct tn__call_request request = {.path = "/v3/kv/txn",
+                                             .body = make_transaction(changes, checks, &leases),
+                                             .call_end = end,
+                                             .is_once = true};
+    int error = leases.count > 0 && request.body != NULL
+                    ? send_with_leases(scope, request, &leases, timeout_ns, &answer)
+                    : tn__client_request(scope, request, timeout_ns, &answer);
     tn__ttl_leases_free(&leases);
     const json_t *responses = json_object_get(answer, "responses");
     if (error == TN_OK && !tn__json_flag(answer, "succeeded")) {
         error = explain_failure(changes, responses, &result->conflict, scope->why);
+        error = error == TN_OK ? CHECK_HAS_FAILED : error;
     } else if (error == TN_OK) {
         result->revision = tn__json_revision(answer);
         for (size_t i = 0; i < json_array_size(responses); i++) {
@@ -371,6 +484,32 @@ static int send_changes(struct tn__scope *scope, const struct changes *changes, 
         }
     }
     json_decref(answer);
+    return error;
+}
+
+static int send_changes(struct tn__scope *scope, const struct changes *changes, tn_time timeout_ns,
+                        struct tn_result *result)
+{
+    struct tn__why why = scope->why;
+    struct tn__deletion_check check = {0};
+    tn_time end = timeout_ns != 0 ? tn__client_deadline(timeout_ns) : 0;
+    int error = check_changes(changes, why);
+    error = error == TN_OK ? tn__scope_check(scope) : error;
+    error = error == TN_OK ? begin_check(changes, &check, why) : error;
+    while (error == TN_OK) {
+        error = try_changes(scope, changes, check.compares, timeout_ns, end, result);
+        if (error != CHECK_HAS_FAILED) {
+            break;
+        }
+        error = prepare_retry(scope, changes, &check, end, &result->conflict);
+    }
+    if (error == TN_ERROR_DENIED && check.compares != NULL && why.text != NULL && why.size > 0 &&
+        strcmp(scope->code, "forbidden") == 0) {
+        size_t used = strlen(why.text);
+        (void)snprintf(why.text + used, why.size - used,
+                       ". Without ends_locks, a deletion by prefix also needs the right to read");
+    }
+    json_decref(check.compares);
     return error;
 }
 

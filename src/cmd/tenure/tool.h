@@ -79,6 +79,7 @@ struct tn__tool {
      * `outcome`. The sides of migrate share it. NULL: the command has no such field. */
     bool *may_be_done;
     const char *side; /* of migrate: "from" or "to"; NULL: the command has only one */
+    bool checks_deletion; /* the write has the check of client/keys/deletion_check.h */
 };
 
 extern const struct tn__flags_program tn__tool_program;

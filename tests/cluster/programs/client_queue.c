@@ -236,6 +236,9 @@ static void prefixes(void)
     ENDS(START(WRITE, CHANGES({DELETE_ALL("p/a/")}, {KEY("p/a/3")})), INVALID, "");
     ENDS(START(WRITE, CHANGES({KEY("p/a/3")}, {DELETE_ALL("p/a/")})), INVALID, "");
     ENDS(START(WRITE, CHANGES({DELETE_ALL("p/l")}), .guard = &guard), INVALID, "");
+    ENDS(START(WRITE, CHANGES({KEY("p/a/1"), .is_delete = true, .ends_locks = true})), INVALID, "");
+    ENDS(START(WRITE, CHANGES({DELETE_ALL("p/a/")}, {DELETE_ALL("p/l")})), CONFLICT, "conflict");
+    CHECK(result->conflict == 1 && count_keys("p/") == 5);
     SUCCEEDS(START(WRITE, .guard = &guard,
                    CHANGES({DELETE_ALL("p/a/")}, {KEY("p/b"), .is_delete = true}, {KEY("p/a")})));
     CHECK(result->deleted == 3 && count_keys("p/a") == 2);

@@ -30,6 +30,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 import cluster  # noqa: E402
 import tap  # noqa: E402
 from cluster import TENURE, last_object, run, wait_for  # noqa: E402
+from python_uses import tenure  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="keys-"))
 suite = tap.Suite()
@@ -175,7 +176,7 @@ def deletions_during_changes(store):
                                ("txn_with_if", ["txn"], "if missing /none\ndel /d/ --prefix")):
         for kind, ttl in ("plain", []), ("leased", ["--ttl", "1h"]):
             store.run("put", "/d/a", "1", *ttl)
-            got = run_after(store, [lock], words, typed)
+            got = run_after(store, ["put /t 1", lock] if ttl else [lock], words, typed)
             left = store.run("get", "--prefix", "--keys-only", "/d/")[1].split()
             suite.check(f"{store.name}: {name}_of_{kind}_keys_spares_a_lock_that_has_just_begun",
                         got[0] == 1 and 'lock "/d/job"' in got[2] and len(left) == 2, (got, left))
@@ -202,6 +203,76 @@ def deletions_during_changes(store):
                 "nothing was deleted" in got[2], got)
     store.expect("a_txn_without_conditions_keeps_its_limit", ["txn"], 0, out="0\n" * 127 + "11\n",
                  typed="".join(f"del /x{i}/ --prefix\n" for i in range(127)) + "del /d/ --prefix")
+
+
+def python_deletes(store, *prefixes, **options):
+    """The number of keys that are left, or the error."""
+    with tenure.Client(store.endpoints, timeout=cluster.PATIENCE) as client:
+        try:
+            client.write([tenure.Put("/t", "", ttl=3600),
+                          *(tenure.Delete(one, prefix=True, **options) for one in prefixes)])
+        except tenure.Error as error:
+            return error
+        return len(client.list("/d/"))
+
+
+def deletions_by_the_library(store):
+    lock = "lock --durable --detach --ttl 1h /d/job"
+    leased, other = "put /d/a 1 --ttl 1h", "put /other 1"
+
+    def check(name, holds, got):
+        suite.check(f"{store.name}: library_{name}", holds, got)
+
+    def spares(name, through):
+        got = python_deletes(through, "/c/", "/d/")
+        check(name, isinstance(got, tenure.Conflict) and got.key == "/d/" and
+              'lock "/d/job"' in str(got) and store.run("get", "/t")[0] == 3, got)
+        assert python_deletes(store, "/d/", ends_locks=True) == 0
+        store.run("del", "/t")
+
+    def fill():
+        for first in 0, 100, 200:
+            store.run("txn", typed="".join(f"put /d/{first + i} 1\n" for i in range(100)))
+
+    store.run("del", "/t")
+    fill()
+    store.run(*lock.split())
+    spares("finds_a_lock_on_a_later_page", store)
+    for steps in [lock], [leased, lock], [leased, "put /d/b 1", lock]:
+        with proxied_steps(store, steps) as slow:
+            spares(f"spares_a_lock_that_begins_before_attempt_{len(steps)}", slow)
+
+    fill()
+    store.run(*leased.split())
+    store.run("put", "/d/zz", "1")
+    reads = iter([other, lock.replace("/d/job", "/d/0job")])
+    with proxied(store, lambda path, _: path == "/v3/kv/range" and
+                 store.run(*next(reads, other).split())) as slow:
+        got = python_deletes(slow, "/d/")
+    check("spares_a_lock_that_begins_on_a_page_that_it_has_read", 'lock "/d/0job"' in str(got), got)
+    store.run("del", "--prefix", "/d/", "--yes")
+
+    requests = []
+    store.run(*lock.split())
+    with proxied(store, lambda _, body: requests.append(body.replace(b" ", b"")),
+                 lambda answer: answer.replace(b'"lease"', b'"left_out"')
+                 if b'"keys_only":true' in requests[-1] else answer) as newer:
+        newer.expect("del_spares_a_lock_if_keys_come_without_leases", ["del", "--prefix", "/d/"], 1,
+                     err='lock "/d/job"')
+        spares("spares_a_lock_if_keys_come_without_leases", newer)
+
+    with proxied_steps(store, [leased] + [f"put /c/{i} 1" for i in range(20)]) as slow:
+        got = python_deletes(slow, "/c/", "/d/")
+    check("is_not_delayed_by_new_keys_in_a_prefix_without_leases", got == 0, got)
+    for count in 9, 10:
+        store.run(*leased.split())
+        with proxied_steps(store, [f"put /d/{i} 1" for i in range(count)]) as slow:
+            got = python_deletes(slow, "/d/")
+        check(f"with_new_keys_before_{count}_attempts",
+              got == 0 if count == 9 else "10 attempts" in str(got), got)
+    store.run("del", "--prefix", "/d/", "--yes")
+    for key in "/t", "/other":
+        store.run("del", key)
 
 
 def lists_of_locks(store):
@@ -376,6 +447,7 @@ def users(store):
     store.expect("enabling_needs_root", ["auth", "enable"], 1, err="First: tenure user add root")
     for words in ("user add root:pw", "user grant root root", "user add ann:pw", "role add app",
                   "role grant app readwrite /app/ --prefix", "role grant app read /limit",
+                  "role add drop", "role grant drop write /d/ --prefix", "user grant ann drop",
                   "user grant ann app", "put /limit 5", "auth enable"):
         store.expect(f"{words.replace(' ', '_')}", words.split(), 0)
     store.expect("roles_are_shown", ["role", "show", "app", "--user", "ann:pw"], 0,
@@ -384,6 +456,14 @@ def users(store):
     store.expect("a_user_reads", ["get", "/limit", "--user", "ann:pw"], 0, out="5")
     store.expect("and_may_not_write", ["put", "/limit", "6", "--user", "ann:pw"], 1,
                  err="permission denied. No role of the user allows it")
+    with tenure.Client(store.endpoints, user="ann", password="pw") as client:
+        try:
+            got = client.delete("/d/", prefix=True)
+        except tenure.Error as error:
+            got = str(error)
+        suite.check(f"{store.name}: library_needs_the_right_to_read_only_for_its_check",
+                    "ends_locks" in str(got) and
+                    client.delete("/d/", prefix=True, ends_locks=True) == 0, got)
     store.expect("a_wrong_password", ["get", "/limit", "--user", "ann:x"], 1,
                  err="authentication failed")
     status, shown = at_terminal(store, ["put", "/app/a", "1", "--user", "ann"], "pw")
@@ -577,8 +657,8 @@ def main():
     for store in stores:
         store.run("del", "", "--prefix", "--yes")
         for test in (keys, binary_values, transactions, leases, watches, locks, members, measures,
-                     broken_connections, exports, deletions_during_changes, lists_of_locks,
-                     compaction, users):
+                     broken_connections, exports, deletions_during_changes,
+                     deletions_by_the_library, lists_of_locks, compaction, users):
             test(store)
     fail_over()
     keep_alive_over_tls()

@@ -103,6 +103,11 @@ static int complain(struct tn__tool *tool, json_t *error, const char *path, bool
                  "%.300s. No role of the user allows it: the list of leases needs the right to "
                  "read all keys, or the role root",
                  text);
+    } else if (reason == TN_REFUSED_DENIED && tool->checks_deletion) {
+        snprintf(message, sizeof(message),
+                 "%.100s. %s. Without --yes, the deletion also needs the right to read, for its "
+                 "check for durable locks",
+                 text, advise(reason));
     } else if (reason == TN_REFUSED_NOT_FOUND && strcmp(path, "/v3/maintenance/snapshot") == 0) {
         snprintf(message, sizeof(message),
                  "%.300s. %s. The backup of a program's groups needs --all-groups, or --group N",

@@ -4,22 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/keys/deletion_check.h"
 #include "client/keys/write_guard.h"
 #include "cmd/tenure/keys/tool_walk.h"
-#include "common/base/numbers.h"
 #include "common/locks/durable_queue.h"
-#include "common/os/journal.h"
 
-#define ATTEMPTS_MAX 10U
-#define NO_READ INT64_MAX
-
-/* One attempt of a write. */
-struct attempt {
+struct write {
     struct tn__tool *tool;
     const struct tn__write_guard *guard; /* NULL without --guard */
-    int64_t checked;  /* earlier attempts have checked the keys up to this revision; 0: none */
-    int64_t revision; /* the lowest one at which this attempt has read a range, or NO_READ */
-    json_t *compares; /* the guard's, and one for each range that was read */
+    struct tn__deletion_check check;
 };
 
 /* The route of a write, and its fields within a transaction. */
@@ -85,73 +78,48 @@ static int check_put(const struct tn__tool *tool, const struct tn__write_guard *
     return status;
 }
 
-/* Let the write depend on the walk's range having got no lock. A lock's key is new and has a lease,
- * so either comparison will do. That of the leases also holds while other keys are created. */
-static int add_compare(struct attempt *attempt, const struct tn__walk *walk, bool may_have_leases)
+/* Fail if this range of the check has the key of a holder or waiter of any durable lock. */
+static int check_no_lock(struct write *write, size_t index)
 {
-    json_t *compare =
-        may_have_leases
-            ? json_pack("{s:s, s:s, s:I}", "target", "CREATE", "result", "LESS", "create_revision",
-                        (json_int_t)walk->revision + 1)
-            : json_pack("{s:s, s:s, s:i}", "target", "LEASE", "result", "EQUAL", "lease", 0);
-    json_t *range = json_pack("{s:O, s:O}", "key", json_object_get(walk->range, "key"), "range_end",
-                              json_object_get(walk->range, "range_end"));
-    attempt->revision = walk->revision < attempt->revision ? walk->revision : attempt->revision;
-    return json_array_append_new(attempt->compares, tn__json_merge(compare, range)) == 0
-               ? TN_CMD_DONE
-               : tn__tool_fail(attempt->tool, TN_CMD_FAILED, "memory", "out of memory");
-}
-
-/* Fail if the range has the key of a holder or waiter of any durable lock. */
-static int check_no_lock(struct attempt *attempt, struct tn__json_bytes key,
-                         struct tn__json_bytes end)
-{
-    struct tn__tool *tool = attempt->tool;
-    struct tn__walk walk = {.tool = tool};
-    bool may_have_leases = attempt->checked != 0;
-    walk.range = json_pack("{s:o, s:o, s:b, s:I}", "key", tn__json_encode(key.at, key.count),
-                           "range_end", tn__json_encode(end.at, end.count), "keys_only", true,
-                           "min_create_revision", (json_int_t)attempt->checked);
-    if (walk.range == NULL) {
-        return tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
+    struct tn__tool *tool = write->tool;
+    struct tn__walk walk = {.tool = tool, .range = tn__deletion_check_read(&write->check, index)};
+    struct tn__json_bytes first = tn__json_decode(walk.range, "key");
+    int status = walk.range != NULL && first.at != NULL
+                     ? tn__walk_next(&walk)
+                     : tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
+    while (status == TN_CMD_DONE && walk.pair != NULL) {
+        status = tn__deletion_check_finds_lock(&write->check, walk.pair, walk.key)
+                     ? tn__tool_fail(tool, TN_CMD_FAILED, "conflict", TN_DELETION_COVERS_LOCK,
+                                     first.at, walk.key.at, "add --yes")
+                     : tn__walk_next(&walk);
     }
-    int status;
-    while ((status = tn__walk_next(&walk)) == TN_CMD_DONE && walk.pair != NULL) {
-        int64_t lease = tn__json_integer(walk.pair, "lease");
-        may_have_leases = may_have_leases || lease != 0;
-        if (tn__durable_is_lock_key(walk.key.at, walk.key.count,
-                                    tn__durable_name_bytes(walk.key.at, walk.key.count), lease)) {
-            break;
-        }
+    if (status == TN_CMD_DONE && !tn__deletion_check_pass(&write->check, index, walk.revision)) {
+        status = tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
     }
-    if (status != TN_CMD_DONE) {
-        tn__cmd_print(stderr,
-                      "%stenure: nothing was deleted, because the keys can't be checked for locks. "
-                      "A user who may write but not read them needs --yes\n",
-                      tn__journal_stderr(TN_LEVEL_ERROR));
-    } else if (walk.pair != NULL) {
-        status = tn__tool_fail(
-            tool, TN_CMD_FAILED, "conflict",
-            "nothing was deleted: \"%.200s\" covers the durable lock \"%.*s\", which "
-            "could then have two holders. Delete a narrower prefix, or wait until the lock is "
-            "free: tenure unlock --durable --force NAME stops its holder. To delete locks, too, "
-            "add --yes",
-            key.at, (int)tn__smaller(tn__durable_name_bytes(walk.key.at, walk.key.count), 200),
-            walk.key.at);
-    } else {
-        status = add_compare(attempt, &walk, may_have_leases);
-    }
+    free(first.at);
     tn__walk_end(&walk);
     json_decref(walk.range);
     return status;
 }
 
+static int prepare_retry(struct write *write)
+{
+    int status = tn__deletion_check_may_retry(&write->check)
+                     ? TN_CMD_DONE
+                     : tn__tool_fail(write->tool, TN_CMD_FAILED, "conflict", TN_DELETION_IS_OUTRUN,
+                                     "add --yes");
+    for (size_t i = 0; i < json_array_size(write->check.compares) && status == TN_CMD_DONE; i++) {
+        status = check_no_lock(write, i);
+    }
+    return status;
+}
+
 /* A range with a holder's key would end the lock while its command runs, and give it to the next
  * waiter. A deletion that names only this key is meant as a release, and is allowed. */
-static int check_deletion(struct attempt *attempt, const json_t *deletion)
+static int check_deletion(struct write *write, const json_t *deletion)
 {
-    struct tn__tool *tool = attempt->tool;
-    const struct tn__write_guard *guard = attempt->guard;
+    struct tn__tool *tool = write->tool;
+    const struct tn__write_guard *guard = write->guard;
     int status = TN_CMD_DONE;
     bool is_camel_case = json_object_get(deletion, "rangeEnd") != NULL;
     struct tn__json_bytes key = tn__json_decode(deletion, "key");
@@ -165,7 +133,11 @@ static int check_deletion(struct attempt *attempt, const json_t *deletion)
                                "or give the lock a name outside it",
                                key.at, guard->key);
     } else if (end.count > 0 && !tn__flag_switch(&tool->options, "yes")) {
-        status = check_no_lock(attempt, key, end);
+        json_t *range = json_pack("{s:o, s:o}", "key", tn__json_encode(key.at, key.count),
+                                  "range_end", tn__json_encode(end.at, end.count));
+        if (!tn__deletion_check_add(&write->check, range)) {
+            status = tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
+        }
     }
     free(key.at);
     free(end.at);
@@ -174,24 +146,24 @@ static int check_deletion(struct attempt *attempt, const json_t *deletion)
 
 /* Check each put and deletion in a part of a request. The input of txn may be JSON, which can have
  * nested transactions and names in lowerCamelCase. The JSON parser bounds the depth. */
-static int check_writes(struct attempt *attempt, json_t *part)
+static int check_writes(struct write *write, json_t *part)
 {
     int status = TN_CMD_DONE;
     for (size_t i = 0; i < json_array_size(part) && status == TN_CMD_DONE; i++) {
-        status = check_writes(attempt, json_array_get(part, i));
+        status = check_writes(write, json_array_get(part, i));
     }
     for (void *at = json_object_iter(part); at != NULL && status == TN_CMD_DONE;
          at = json_object_iter_next(part, at)) {
         const char *name = json_object_iter_key(at);
         json_t *value = json_object_iter_value(at);
         if (strcmp(name, "request_put") == 0 || strcmp(name, "requestPut") == 0) {
-            status = attempt->guard != NULL ? check_put(attempt->tool, attempt->guard, value)
-                                            : TN_CMD_DONE;
+            status =
+                write->guard != NULL ? check_put(write->tool, write->guard, value) : TN_CMD_DONE;
         } else if (strcmp(name, "request_delete_range") == 0 ||
                    strcmp(name, "requestDeleteRange") == 0) {
-            status = check_deletion(attempt, value);
+            status = check_deletion(write, value);
         } else {
-            status = check_writes(attempt, value);
+            status = check_writes(write, value);
         }
     }
     return status;
@@ -206,10 +178,10 @@ static bool attach_to_lock(json_t *put, const struct tn__write_guard *guard)
 
 /* Replace the answer of the transaction by that of its operation. That one lacks most of the
  * header. If only the comparison of a range has failed, the result is TN_CMD_DONE without JSON. */
-static int unwrap(const struct attempt *attempt, const char *field, struct tn__call_answer *answer)
+static int unwrap(const struct write *write, const char *field, struct tn__call_answer *answer)
 {
-    const struct tn__tool *tool = attempt->tool;
-    const struct tn__write_guard *guard = attempt->guard;
+    const struct tn__tool *tool = write->tool;
+    const struct tn__write_guard *guard = write->guard;
     json_t *outer = answer->json;
     const json_t *response = json_array_get(json_object_get(outer, "responses"), 0);
     json_t *inner = json_object_get(response, field);
@@ -218,7 +190,7 @@ static int unwrap(const struct attempt *attempt, const char *field, struct tn__c
     if ((guard == NULL || response != NULL) && !tn__json_flag(outer, "succeeded")) {
         *tool->may_be_done = false;
         const char *loss = guard != NULL ? tn__write_guard_loss(guard, response) : NULL;
-        if (guard != NULL && (loss != NULL || attempt->revision == NO_READ)) {
+        if (guard != NULL && (loss != NULL || write->check.compares == NULL)) {
             status = tn__tool_fail(tool, TN_TOOL_NOT_OWNER, "not_owner",
                                    "the lock \"%.*s\" with the token %lld is no longer held: %s. "
                                    "Nothing was written",
@@ -243,12 +215,12 @@ static bool has_none(const json_t *txn, const char *field)
 
 /* A transaction without conditions is not nested, so it keeps its whole limit of operations. The
  * result is as that of unwrap(). */
-static int send_with_compares(const struct attempt *attempt, json_t *request,
+static int send_with_compares(const struct write *write, json_t *request,
                               struct tn__tool_ttls *ttls, struct tn__call_answer *answer)
 {
-    struct tn__tool *tool = attempt->tool;
-    json_t *txn =
-        tn__json_merge(tn__json_copy(request), json_pack("{s:O}", "compare", attempt->compares));
+    struct tn__tool *tool = write->tool;
+    json_t *txn = tn__json_merge(tn__json_copy(request),
+                                 json_pack("{s:O}", "compare", write->check.compares));
     int status = txn != NULL
                      ? tn__tool_change_with_ttls(tool, "/v3/kv/txn", txn, ttls, false, answer)
                      : tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
@@ -260,37 +232,34 @@ static int send_with_compares(const struct attempt *attempt, json_t *request,
     return status;
 }
 
-/* Check and send the write. `request` is borrowed. TN_CMD_DONE without answer->json: nothing was
- * done, because a range has got a key after its check. */
-static int try_write(struct attempt *attempt, enum tn__tool_write_kind kind, json_t *request,
+/* `request` is borrowed. TN_CMD_DONE without answer->json: nothing was done, because a comparison
+ * of the check has failed. */
+static int try_write(const struct write *write, enum tn__tool_write_kind kind, json_t *request,
                      struct tn__tool_ttls *ttls, struct tn__call_answer *answer)
 {
-    struct tn__tool *tool = attempt->tool;
-    const struct tn__write_guard *guard = attempt->guard;
+    struct tn__tool *tool = write->tool;
+    const struct tn__write_guard *guard = write->guard;
+    json_t *checks = write->check.compares;
+    if (guard == NULL && checks == NULL) {
+        return tn__tool_change_with_ttls(tool, kinds[kind].path, json_incref(request), ttls, false,
+                                         answer);
+    }
+    if (guard == NULL && kind == TN_TOOL_WRITE_TXN && has_none(request, "compare") &&
+        has_none(request, "failure")) {
+        return send_with_compares(write, request, ttls, answer);
+    }
     json_t *txn =
         json_pack("{s:o, s:[{s:O}], s:o}", "compare",
                   guard != NULL ? tn__write_guard_compares(guard) : json_array(), "success",
                   kinds[kind].request, request, "failure",
                   guard != NULL ? json_pack("[o]", tn__write_guard_read(guard)) : json_array());
-    if (txn == NULL) {
+    if (txn == NULL ||
+        (checks != NULL && json_array_extend(json_object_get(txn, "compare"), checks) != 0)) {
+        json_decref(txn);
         return tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
     }
-    attempt->revision = NO_READ;
-    attempt->compares = json_object_get(txn, "compare");
-    int status = check_writes(attempt, json_object_get(txn, "success"));
-    if (status == TN_CMD_DONE && json_array_size(attempt->compares) == 0) {
-        status = tn__tool_change_with_ttls(tool, kinds[kind].path, json_incref(request), ttls,
-                                           false, answer);
-    } else if (status == TN_CMD_DONE && kind == TN_TOOL_WRITE_TXN && guard == NULL &&
-               has_none(request, "compare") && has_none(request, "failure")) {
-        status = send_with_compares(attempt, request, ttls, answer);
-    } else if (status == TN_CMD_DONE) {
-        status =
-            tn__tool_change_with_ttls(tool, "/v3/kv/txn", json_incref(txn), ttls, true, answer);
-        status = status == TN_CMD_DONE ? unwrap(attempt, kinds[kind].response, answer) : status;
-    }
-    json_decref(txn);
-    return status;
+    int status = tn__tool_change_with_ttls(tool, "/v3/kv/txn", txn, ttls, true, answer);
+    return status == TN_CMD_DONE ? unwrap(write, kinds[kind].response, answer) : status;
 }
 
 int tn__tool_write(struct tn__tool *tool, enum tn__tool_write_kind kind, json_t *request,
@@ -300,23 +269,21 @@ int tn__tool_write(struct tn__tool *tool, enum tn__tool_write_kind kind, json_t 
     bool is_guarded = ends || tn__flag_switch(&tool->options, "guard");
     *answer = (struct tn__call_answer){0};
     struct tn__write_guard guard = {.key = ""};
-    struct attempt attempt = {.tool = tool, .guard = is_guarded ? &guard : NULL};
+    struct write write = {.tool = tool, .guard = is_guarded ? &guard : NULL};
+    json_t *operation = json_pack("{s:O}", kinds[kind].request, request);
     int status = is_guarded ? find_lock(tool, &guard) : TN_CMD_DONE;
-    if (status == TN_CMD_DONE && ends && !attach_to_lock(request, &guard)) {
+    if (status == TN_CMD_DONE &&
+        (operation == NULL || (ends && !attach_to_lock(request, &guard)))) {
         status = tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
     }
-    for (uint32_t i = 0; i < ATTEMPTS_MAX && status == TN_CMD_DONE && answer->json == NULL; i++) {
-        status = try_write(&attempt, kind, request, ttls, answer);
-        attempt.checked = attempt.revision;
+    status = status == TN_CMD_DONE ? check_writes(&write, operation) : status;
+    tool->checks_deletion = write.check.compares != NULL;
+    while (status == TN_CMD_DONE && answer->json == NULL) {
+        status = try_write(&write, kind, request, ttls, answer);
+        status = status == TN_CMD_DONE && answer->json == NULL ? prepare_retry(&write) : status;
     }
-    if (status == TN_CMD_DONE && answer->json == NULL) {
-        status =
-            tn__tool_fail(tool, TN_CMD_FAILED, "conflict",
-                          "nothing was deleted: in each of %u attempts the prefix or range has "
-                          "got new keys after its check for durable locks. Stop its writers, or "
-                          "add --yes to delete it without that check",
-                          ATTEMPTS_MAX);
-    }
+    json_decref(write.check.compares);
+    json_decref(operation);
     json_decref(request);
     return status;
 }

@@ -1,8 +1,6 @@
 /* The writes of put, del and txn, and what they must respect of durable locks.
  *
- * Without --yes, each range that is to be deleted is read first, and is refused if it has a lock's
- * key. A lock may begin after that read. So the write is made by a transaction that compares the
- * range. If that fails, the next attempt reads only the new keys, which leaves less time for more.
+ * Without --yes, a deletion of a range has the check of client/keys/deletion_check.h.
  *
  * With --guard, the store makes the write only while the lock around this program is held.
  * The write becomes the only operation in the branch "success" of a transaction, whose comparisons
