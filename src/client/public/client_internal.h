@@ -186,10 +186,7 @@ int tn__channel_request(struct tn__channel *channel, struct tn__call_request req
 int tn__client_request(struct tn__scope *scope, struct tn__call_request request, tn_time timeout_ns,
                        json_t **answer);
 
-/* Read a page, and make `page` the next one at the same revision. After the last, its limit is 0.
- * If the page's sink has `bytes` afterwards, it has got the pairs, and the caller sets `after`.
- * Otherwise the answer has them, and the caller discards what the sink has got.
- * The rest is as for tn__channel_request(). */
+/* Read a page, and turn it. The rest is as for tn__channel_request(). */
 int tn__channel_read_page(struct tn__channel *channel, struct tn__page *page, tn_time timeout_ns,
                           json_t **answer, struct tn__why why);
 

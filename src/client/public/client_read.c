@@ -99,9 +99,6 @@ int tn__channel_read_page(struct tn__channel *channel, struct tn__page *page, tn
     struct tn__call_answer got = {0};
     page->end = timeout_ns != 0 ? tn__client_deadline(timeout_ns) : 0;
     if (!tn__page_try(&channel->caller, page, &got)) {
-        if (page->sink != NULL) {
-            page->sink->bytes = 0;
-        }
         const struct tn__call_request request = {.path = "/v3/kv/range",
                                                  .body = tn__page_request(page)};
         tn_time left_ns = timeout_ns != 0 ? tn__client_time_left(page->end) : 0;
@@ -110,20 +107,10 @@ int tn__channel_read_page(struct tn__channel *channel, struct tn__page *page, tn
             return error;
         }
     }
-    const json_t *pairs = json_object_get(got.json, "kvs");
-    bool is_empty = json_array_size(pairs) == 0 && (page->sink == NULL || page->sink->bytes == 0);
-    if (is_empty && tn__json_flag(got.json, "more")) {
+    if (!tn__page_turn(page, got.json)) {
         json_decref(got.json);
         return tn__why_fail(why, TN_ERROR_DENIED, TN_PAGE_IS_EMPTY);
     }
-    free(page->after.at);
-    page->after = tn__json_decode(json_array_get(pairs, json_array_size(pairs) - 1), "key");
-    if (page->after.at == NULL) {
-        json_decref(got.json);
-        return tn__why_shortage(why, ENOMEM);
-    }
-    page->revision = page->revision != 0 ? page->revision : tn__json_revision(got.json);
-    page->limit = tn__json_flag(got.json, "more") ? tn__page_next_limit(page, got.json) : 0;
     *answer = got.json;
     return TN_OK;
 }
@@ -135,7 +122,7 @@ struct listing {
     struct tn_list *list;
     size_t bytes;
     size_t capacity;
-    json_t *last; /* the pair of the last record; NULL: none */
+    size_t limit; /* of records */
     bool lacks_memory;
 };
 
@@ -157,14 +144,16 @@ static void *reserve(struct listing *listing, size_t bytes)
 static void append_record(void *context, json_t *json)
 {
     struct listing *listing = context;
+    if (listing->list->count == listing->limit) { /* after a broken answer */
+        listing->list->has_more = true;
+        return;
+    }
     struct tn_pair *pair = reserve(listing, record_bytes_max(json));
     if (pair == NULL) {
         listing->lacks_memory = true;
         return;
     }
     decode_record(json, pair);
-    json_decref(listing->last);
-    listing->last = json_incref(json);
     listing->bytes += record_bytes(pair->value_bytes, pair->key_bytes);
     listing->list->count++;
 }
@@ -189,57 +178,37 @@ static bool append_pointers(struct listing *listing)
     return true;
 }
 
-/* The parser passes each pair to the listing, so no page is built as a tree. */
-static int append_page(struct tn__channel *channel, struct tn__page *page, tn_time timeout_ns,
-                       struct listing *listing, struct tn__why why)
-{
-    size_t former_bytes = listing->bytes;
-    size_t former_count = listing->list->count;
-    json_t *answer = NULL;
-    page->sink->bytes = 0;
-    int error = tn__channel_read_page(channel, page, timeout_ns, &answer, why);
-    if (page->sink->bytes == 0) { /* the answer has the pairs */
-        const json_t *pairs = json_object_get(answer, "kvs");
-        listing->bytes = former_bytes;
-        listing->list->count = former_count;
-        for (size_t i = 0; i < json_array_size(pairs); i++) {
-            append_record(listing, json_array_get(pairs, i));
-        }
-    } else {
-        free(page->after.at);
-        page->after = tn__json_decode(listing->last, "key");
-        listing->lacks_memory |= page->after.at == NULL;
-    }
-    json_decref(answer);
-    return error == TN_OK && listing->lacks_memory ? tn__why_shortage(why, ENOMEM) : error;
-}
-
 /* `end` 0: each page gets one round. */
-static int read_list(struct tn__channel *channel, json_t *range, size_t limit, tn_time end,
+static int read_list(struct tn__channel *channel, json_t *range, tn_time end,
                      struct listing *listing, struct tn__why why)
 {
-    struct tn__json_sink sink = {.field = "kvs", .take = append_record, .context = listing};
-    struct tn__page page = {.range = range, .limit = TN_PAGE_PAIRS_FIRST, .sink = &sink};
+    struct tn__page page = {
+        .range = range, .limit = TN_PAGE_PAIRS_FIRST, .take = append_record, .context = listing};
     int error = TN_OK;
     listing->bytes = sizeof(*listing->list);
     *listing->list = (struct tn_list){0};
-    while (error == TN_OK && page.limit > 0 && listing->list->count < limit) {
-        page.limit = (json_int_t)tn__smaller((uint64_t)page.limit, limit - listing->list->count);
-        error = append_page(channel, &page, end != 0 ? tn__client_time_left(end) : 0, listing, why);
+    while (error == TN_OK && page.limit > 0 && listing->list->count < listing->limit) {
+        json_t *answer = NULL;
+        page.limit =
+            (json_int_t)tn__smaller((uint64_t)page.limit, listing->limit - listing->list->count);
+        error = tn__channel_read_page(channel, &page, end != 0 ? tn__client_time_left(end) : 0,
+                                      &answer, why);
+        error = error == TN_OK && listing->lacks_memory ? tn__why_shortage(why, ENOMEM) : error;
+        json_decref(answer);
     }
-    free(page.after.at);
+    json_decref(page.last);
     listing->list->revision = page.revision;
-    listing->list->has_more = page.limit > 0;
+    listing->list->has_more |= page.limit > 0;
     return error != TN_OK || append_pointers(listing) ? error : tn__why_shortage(why, ENOMEM);
 }
 
 /* A compaction may remove the list's revision between two pages. Then the list begins anew. */
-static int read_whole_list(struct tn__channel *channel, json_t *range, size_t limit,
-                           tn_time timeout_ns, struct listing *listing, struct tn__why why)
+static int read_whole_list(struct tn__channel *channel, json_t *range, tn_time timeout_ns,
+                           struct listing *listing, struct tn__why why)
 {
     tn_time end = tn__client_deadline(timeout_ns != 0 ? timeout_ns : channel->caller.timeout);
     do {
-        int error = read_list(channel, range, limit, timeout_ns != 0 ? end : 0, listing, why);
+        int error = read_list(channel, range, timeout_ns != 0 ? end : 0, listing, why);
         if (error != TN_ERROR_COMPACTED) {
             return error;
         }
@@ -261,22 +230,20 @@ int tn__perform_list(struct tn__scope *scope, const struct tn_operation *operati
     if (error != TN_OK) {
         return error;
     }
-    struct listing listing = {0};
+    struct listing listing = {.limit = operation->limit != 0 ? operation->limit : SIZE_MAX};
     json_t *range = tn__json_range(prefix, tn__key_bytes(prefix, operation->key_bytes), true);
     bool has_memory = range != NULL && reserve(&listing, sizeof(*listing.list)) != NULL;
     struct tn__channel *channel = has_memory ? tn__channel_take(scope->client) : NULL;
     if (channel != NULL) {
         channel->code[0] = '\0';
         tn__caller_set_wakes(&channel->caller, scope->cancel, -1);
-        error = read_whole_list(channel, range, operation->limit != 0 ? operation->limit : SIZE_MAX,
-                                operation->timeout_ns, &listing, scope->why);
+        error = read_whole_list(channel, range, operation->timeout_ns, &listing, scope->why);
         memcpy(scope->code, channel->code, sizeof(scope->code));
         tn__channel_return(channel);
     } else {
         error = tn__why_shortage(scope->why, ENOMEM);
     }
     json_decref(range);
-    json_decref(listing.last);
     if (error != TN_OK) {
         free(listing.list);
         return error;

@@ -97,7 +97,7 @@ static int list_keys(struct tn_watch *watch, const json_t *first, tn_time begun_
     while (error == TN_OK && page.limit > 0) {
         error = list_page(watch, &page);
     }
-    free(page.after.at);
+    json_decref(page.last);
     if (error != TN_OK) {
         return error;
     }

@@ -360,7 +360,7 @@ static int check_prefix(struct tn__channel *channel, struct tn__deletion_check *
             error == TN_OK ? check_pairs(check, json_object_get(answer, "kvs"), write, why) : error;
         json_decref(answer);
     }
-    free(page.after.at);
+    json_decref(page.last);
     json_decref(page.range);
     return error != TN_OK || tn__deletion_check_pass(check, index, revision)
                ? error

@@ -136,10 +136,16 @@ def exports(store):
     with proxied(store, after=lambda answer: answer[:300_000]) as cut:
         cut.expect("an_export_goes_on_after_the_last_whole_pair", ["get", "/e/", "--prefix"], 0,
                    out=lines)
-    with proxied(store, after=lambda answer: json.dumps(
+    with proxied(store, after=lambda answer: answer if b'"600"' in answer else json.dumps(
             {**json.loads(answer), "kvs": []}).encode()) as hollow:
         hollow.expect("an_empty_page_ends_no_export", ["get", "/e/", "--prefix"], 1,
-                      out="<incomplete>\n", err="sends none")
+                      out=f"/e/000\t{value}\n<incomplete>\n", err="sends none")
+    store.run("lock", "--durable", "--detach", "--ttl", "1h", "/f")
+    with proxied(store, after=lambda answer: json.dumps(
+            {**json.loads(answer), "kvs": [], "more": True}).encode()) as hollow:
+        hollow.expect("an_empty_page_ends_no_check_for_locks", ["del", "/f/", "--prefix"], 1,
+                      err="sends none")
+    store.run("del", "/f/", "--prefix", "--yes")
 
     status, out, err = export_during(store, ["del /e/599"])
     suite.check(f"{store.name}: an_export_has_one_revision", (status, out) == (0, lines), err)

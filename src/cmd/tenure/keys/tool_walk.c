@@ -9,43 +9,45 @@
 void tn__walk_end(struct tn__walk *walk)
 {
     json_decref(walk->answer);
+    json_decref(walk->last);
     free(walk->key.at);
+    walk->last = NULL;
     walk->answer = NULL;
     walk->pair = NULL;
     walk->at = 0;
     walk->key = (struct tn__json_bytes){0};
 }
 
-static int fetch(struct tn__walk *walk, struct tn__json_sink *sink)
+/* `take` and `context` are those of struct tn__page. */
+static int fetch(struct tn__walk *walk, void (*take)(void *, json_t *), void *context)
 {
     struct tn__call_answer answer;
     /* A page of one pair is read in a round, which finds an endpoint that serves. */
     struct tn__page page = {.range = walk->range,
                             .revision = walk->revision,
                             .limit = walk->limit != 0 ? walk->limit : 1,
-                            .after = walk->key,
-                            .sink = sink};
+                            .last = walk->last,
+                            .take = take,
+                            .context = context};
+    bool is_first = walk->last == NULL;
     json_decref(walk->answer);
     walk->answer = NULL;
     walk->pair = NULL;
     walk->at = 0;
-    bool is_read = tn__page_try(&walk->tool->caller, &page, &answer);
-    page.after = walk->key; /* the sink moves it */
-    int status = is_read
+    int status = tn__page_try(&walk->tool->caller, &page, &answer)
                      ? TN_CMD_DONE
                      : tn__tool_ask(walk->tool, "/v3/kv/range", tn__page_request(&page), &answer);
-    if (status != TN_CMD_DONE) {
-        return status;
+    if (status == TN_CMD_DONE) {
+        walk->answer = answer.json;
+        walk->count = is_first ? tn__json_integer(answer.json, "count") : walk->count;
+        if (!tn__page_turn(&page, answer.json)) {
+            status = tn__tool_fail(walk->tool, TN_CMD_FAILED, "malformed", TN_PAGE_IS_EMPTY);
+        }
     }
-    if (walk->key.at == NULL) {
-        const json_t *header = json_object_get(answer.json, "header");
-        walk->count = tn__json_integer(answer.json, "count");
-        walk->revision =
-            walk->revision != 0 ? walk->revision : tn__json_integer(header, "revision");
-    }
-    walk->answer = answer.json;
-    walk->limit = tn__page_next_limit(&page, answer.json);
-    return TN_CMD_DONE;
+    walk->revision = page.revision;
+    walk->limit = page.limit;
+    walk->last = page.last;
+    return status;
 }
 
 /* False: out of memory. */
@@ -63,7 +65,7 @@ int tn__walk_next(struct tn__walk *walk)
 {
     bool has_more = walk->answer == NULL || tn__json_flag(walk->answer, "more");
     if (has_more && walk->at == json_array_size(json_object_get(walk->answer, "kvs"))) {
-        int status = fetch(walk, NULL);
+        int status = fetch(walk, NULL, NULL);
         if (status != TN_CMD_DONE) {
             return status;
         }
@@ -99,28 +101,17 @@ static void visit_pair(void *context, json_t *pair)
 int tn__walk_visit(struct tn__walk *walk, tn__walk_visitor *visitor, void *context)
 {
     struct visit visit = {.walk = walk, .visitor = visitor, .context = context};
-    struct tn__json_sink sink = {.field = "kvs", .take = visit_pair, .context = &visit};
-    walk->at -= walk->pair != NULL ? 1 : 0;
-    for (;;) {
-        const json_t *pairs = json_object_get(walk->answer, "kvs"); /* those of a round */
-        for (; walk->at < json_array_size(pairs); walk->at++) {
-            visit_pair(&visit, json_array_get(pairs, walk->at));
-        }
-        if (visit.state == VISIT_LACKS_MEMORY) {
-            return tn__tool_fail(walk->tool, TN_CMD_FAILED, "memory", "out of memory");
-        }
-        if (visit.state == VISIT_HAS_ENDED || !tn__json_flag(walk->answer, "more")) {
-            return TN_CMD_DONE;
-        }
-        if (sink.bytes == 0 && json_array_size(pairs) == 0) {
-            return tn__tool_fail(walk->tool, TN_CMD_FAILED, "malformed", TN_PAGE_IS_EMPTY);
-        }
-        sink.bytes = 0;
-        int status = fetch(walk, &sink);
-        if (status != TN_CMD_DONE) {
-            return status;
-        }
+    const json_t *pairs = json_object_get(walk->answer, "kvs");
+    for (size_t i = walk->at - (walk->pair != NULL ? 1 : 0); i < json_array_size(pairs); i++) {
+        visit_pair(&visit, json_array_get(pairs, i));
     }
+    int status = TN_CMD_DONE;
+    while (status == TN_CMD_DONE && visit.state == VISIT_GOES_ON && walk->limit > 0) {
+        status = fetch(walk, visit_pair, &visit);
+    }
+    return status == TN_CMD_DONE && visit.state == VISIT_LACKS_MEMORY
+               ? tn__tool_fail(walk->tool, TN_CMD_FAILED, "memory", "out of memory")
+               : status;
 }
 
 int tn__walk_compare(const struct tn__walk *a, const struct tn__walk *b)

@@ -12,7 +12,8 @@ struct tn__walk {
     int64_t count;             /* keys, by the first answer */
     json_int_t limit;          /* of pairs in the next answer */
     json_t *answer;            /* the last one */
-    size_t at;                 /* the next pair of it */
+    json_t *last;              /* the last pair of that answer */
+    size_t at;                 /* the next pair of that answer */
     json_t *pair;              /* the current one; NULL after the last one */
     struct tn__json_bytes key; /* of `pair`; .at NULL: the walk has not begun */
 };

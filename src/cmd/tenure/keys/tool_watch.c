@@ -152,19 +152,17 @@ static int print_list(struct tn__tool *tool, struct tn__key_watch *watch, bool *
             tn__key_watch_start(watch, page.revision + 1, page.revision, tn__json_cluster(answer));
             print_mark(tool, "list-begin", page.revision);
         }
-        const json_t *pairs = json_object_get(answer, "kvs");
-        free(page.after.at);
-        page.after = tn__json_decode(json_array_get(pairs, json_array_size(pairs) - 1), "key");
-        page.limit = tn__page_next_limit(&page, answer);
-        if (page.after.at == NULL || !print_page(tool, answer)) {
+        if (!tn__page_turn(&page, answer)) {
+            status = tn__tool_fail(tool, TN_CMD_FAILED, "malformed", TN_PAGE_IS_EMPTY);
+        } else if (!print_page(tool, answer)) {
             status = tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
-        } else if (!tn__json_flag(answer, "more")) {
+        } else if (page.limit == 0) {
             print_mark(tool, "list-end", page.revision);
             *is_complete = true;
         }
         json_decref(answer);
     }
-    free(page.after.at);
+    json_decref(page.last);
     return status;
 }
 

@@ -357,18 +357,20 @@ static void a_page_begins_behind_the_last_key_and_grows_up_to_four_mebibytes(voi
     (void)state;
     static const json_int_t rows[][3] = {
         {100, 10, 400}, {5000, 10, 10000}, {100, 1 << 20, 199}, {1, 4 << 20, 1}};
-    char key[] = "k";
-    struct tn__page page = {.revision = 7, .limit = 5, .after = {key, 1}};
+    struct tn__page page = {.revision = 7, .limit = 5, .last = json_pack("{s:s}", "key", "aw==")};
     assert_json(tn__page_request(&page), "{'key':'<k~>','range_end':'<~>','limit':5,'revision':7}");
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         size_t bytes = (size_t)rows[i][1];
         char *text = memset(calloc(1, bytes + 1), 'x', bytes);
-        json_t *answer = json_pack("{s:[{s:s, s:s}]}", "kvs", "key", text, "value", text);
+        json_t *answer =
+            json_pack("{s:[{s:s, s:s}], s:b}", "kvs", "key", text, "value", text, "more", true);
         page.limit = rows[i][0];
-        assert_int_equal(tn__page_next_limit(&page, answer), rows[i][2]);
+        assert_true(tn__page_turn(&page, answer));
+        assert_int_equal(page.limit, rows[i][2]);
         json_decref(answer);
         free(text);
     }
+    json_decref(page.last);
 }
 
 static void a_page_that_fails_is_made_smaller(void **state)

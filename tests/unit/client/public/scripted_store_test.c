@@ -267,7 +267,7 @@ static void a_write_with_a_flaw_is_not_sent(void **state)
     }
     FAILS(tn_client_write(client, NULL, 1, NULL, 0, NULL, WHY), INVALID, "the changes are NULL*");
     FAILS(tn_client_write_sized(NULL, client, writes, 1, NULL, 0, NULL, WHY), INVALID, "*lacks*");
-    writes[1] = (struct tn_write){"k", .reserved[3] = true};
+    writes[1] = (struct tn_write){"k", .reserved[2] = true};
     FAILS(tn_client_write(client, writes, 2, NULL, 0, NULL, WHY), OLD_LIBRARY, "*");
     writes[0] = (struct tn_write){.key = "first", .value = "", .value_bytes = 10U << 20};
     writes[1] = (struct tn_write){.key = "k", .value = "", .value_bytes = 1};
@@ -317,14 +317,17 @@ static void all_pages_of_a_list_are_of_one_revision(void **state)
     assert_string_equal(list_keys(3, 0, TN_OK), "p1 p2 p3 7+");
 }
 
-static void a_broken_page_adds_no_pairs_to_a_list(void **state)
+static void a_broken_page_repeats_no_pair_of_a_list(void **state)
 {
     (void)state;
     SERVE("a " RANGE "*", PAGE(7, PAIR("p1"), MORE));
     SERVE("a " RANGE "{'key':'<p1~>',*", PAGE(7, PAIR("p2") ",broken", ""));
-    SERVE("a " RANGE "{'key':'<p1~>',*", PAGE(7, PAIR("p2"), MORE));
     SERVE("a " RANGE "{'key':'<p2~>',*", PAGE(7, PAIR("p3"), ""));
     assert_string_equal(list_keys(0, 0, TN_OK), "p1 p2 p3 7");
+    SERVE("a " RANGE "*", PAGE(7, PAIR("p1"), MORE));
+    SERVE("a " RANGE "*", PAGE(7, PAIR("p2") "," PAIR("p3") ",broken", ""));
+    SERVE("a " RANGE "{'key':'<p3~>',*", PAGE(7, PAIR("p4"), ""));
+    assert_string_equal(list_keys(3, 0, TN_OK), "p1 p2 p3 7+");
     SERVE("a " RANGE "*", PAGE(7, PAIR("p1") ",broken", ""));
     SERVE("a " RANGE "*", PAGE(8, "", ""));
     assert_string_equal(list_keys(0, 0, TN_OK), "8");
@@ -462,7 +465,7 @@ int main(void)
         WITH_CLIENT(a_revision_is_a_condition_by_itself),
         WITH_CLIENT(a_write_with_a_flaw_is_not_sent),
         WITH_CLIENT(all_pages_of_a_list_are_of_one_revision),
-        WITH_CLIENT(a_broken_page_adds_no_pairs_to_a_list),
+        WITH_CLIENT(a_broken_page_repeats_no_pair_of_a_list),
         WITH_CLIENT(a_list_begins_anew_after_a_compaction_until_its_limit),
         WITH_CLIENT(the_pages_of_a_list_share_its_time_limit),
         WITH_CLIENT(the_holders_are_those_of_each_table_and_the_first_keys),
