@@ -127,6 +127,22 @@ static void a_write_is_never_sent_in_part(void **state)
     assert_true(fail_each_allocation(write_two, TN_OK) > 0);
 }
 
+static int delete_prefix(void)
+{
+    const struct tn_write write = {.key = "n", .is_delete = true, .is_prefix = true};
+    return tn_client_write(client, &write, 1, NULL, 0, NULL, WHY);
+}
+
+static void a_deletion_never_loses_its_check_for_locks(void **state)
+{
+    (void)state;
+    SERVE("a POST /v3/session/open {}", "404 page");
+    SERVE("a POST /v3/kv/txn {'compare':[{'target':'LEASE',*", "200 {" AT(5) "}");
+    SERVE("a POST /v3/kv/txn *", "200 {'succeeded':true}");
+    SERVE("a POST /v3/kv/range *", "200 {" AT(5) ",'kvs':[" WAITER "]}");
+    assert_true(fail_each_allocation(delete_prefix, TN_ERROR_CONFLICT) > 0);
+}
+
 static int find_holder(void)
 {
     struct tn_holder *holder;
@@ -190,6 +206,7 @@ int main(void)
         WITH_CLIENT(a_client_is_opened_whole_or_not_at_all),
         WITH_CLIENT(a_read_is_never_cut_short),
         WITH_CLIENT(a_write_is_never_sent_in_part),
+        WITH_CLIENT(a_deletion_never_loses_its_check_for_locks),
         WITH_CLIENT(a_holder_is_never_overlooked),
         WITH_CLIENT(a_lock_that_has_a_holder_is_never_granted),
         WITH_CLIENT(a_call_that_needs_a_new_channel_may_lack_memory_for_it),
