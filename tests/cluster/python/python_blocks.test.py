@@ -75,7 +75,7 @@ def lose(client, name):
     """Returns a lock that was lost, without a call that would show it to the program."""
     lock = client.durable_lock(name, ttl=1)
     lock.acquire()
-    client.delete(f"{name}/", prefix=True)
+    client.delete(f"{name}/", prefix=True, ends_locks=True)
     assert wait_for(lambda: not lock._latest.held())
     return lock
 
