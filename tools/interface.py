@@ -33,7 +33,7 @@ CXX = re.compile(r"^// C\+\+: (.*)\n", re.MULTILINE)
 # These constants change with each release.
 VERSION_NUMBER = re.compile(r"TN_VERSION_\w+|TN_FEATURE_LEVEL")
 # Only the library allocates these structs, so they may grow at their ends without an id.
-ALLOCATED = {"tn_holder", "tn_list", "tn_result", "tn_watch_event"}
+ALLOCATED = {"tn_holder", "tn_list", "tn_pair", "tn_result"}
 # What the present version removes on purpose from the last release. Empty this after a release.
 REMOVED: set[str] = {
     "tn_group_truncate", "TN_READ_QUORUM",
@@ -68,10 +68,9 @@ def interface_of(include: pathlib.Path) -> str:
     return "".join([*(f"#include <{name}>\n" for name in STANDARD), text, *macros, *cxx])
 
 
-def last_record() -> pathlib.Path:
+def records() -> list[pathlib.Path]:
     """Only the last release has one."""
-    (path,) = ROOT.glob("tests/releases/*/interface.inc")
-    return path
+    return list(ROOT.glob("tests/releases/*/interface.inc"))
 
 
 def store(commit: str) -> None:
@@ -81,7 +80,8 @@ def store(commit: str) -> None:
         text = interface_of(pathlib.Path(folder, "include"))
     target = ROOT / "tests/releases" / commit / "interface.inc"
     target.parent.mkdir(parents=True, exist_ok=True)
-    last_record().unlink()
+    for record in records():
+        record.unlink()
     target.write_text(f"/* Written by `tools/interface.py {commit}`. Never change it. */\n{text}")
 
 
@@ -136,6 +136,22 @@ def without_used_reserve(then: str, now: str) -> str:
             reserve[0], "".join(f"bool {flag}; " for flag in kept) + f"bool reserved[{count}];")
 
     return STRUCT.sub(restore, now)
+
+
+def without_flags_of_event(then: str, now: str) -> tuple[str, str]:
+    """`now` without the new flags of a watch's event, and an assertion that they fit into the
+    padding in front of its pair. The pair stays last, because it may grow."""
+    def body_in(text: str) -> str:
+        return str(dict(STRUCT.findall(text))["tn_watch_event"])
+
+    body = body_in(now)
+    kept = re.sub(r"bool (\w+);(?=.*struct tn_pair)", flags=re.DOTALL, string=body,
+                  repl=lambda flag: flag[0] if flag[1] in fields_of(body_in(then)) else "")
+    return now.replace(body, kept), f"""
+        struct kept_event {{{kept}}};
+        _Static_assert(offsetof(struct tn_watch_event, pair) == offsetof(struct kept_event, pair),
+                       "struct tn_watch_event: its flags move the pair");
+        """
 
 
 @functools.cache
@@ -200,9 +216,10 @@ def breaks(then: str, now: str, folder: pathlib.Path) -> list[str]:
               for declaration in sorted(set(CXX.findall(then)) - set(CXX.findall(now)))]
     lost, constants = broken_macros(then, now)
     shortened, layouts = without_growth(then, without_used_reserve(then, now))
+    shortened, flags = without_flags_of_event(then, shortened)
     libraries = [str(library_of(text, folder)) for text in (then, shortened)]
     return (found + lost +
-            complaint_of(["gcc", "-fsyntax-only", "-xc", "-"], now + constants + layouts) +
+            complaint_of(["gcc", "-fsyntax-only", "-xc", "-"], now + constants + layouts + flags) +
             complaint_of(["abidiff", "--no-default-suppression", "--no-added-syms", *libraries]))
 
 
@@ -213,7 +230,7 @@ def main() -> int:
     if len(sys.argv) == 2:
         store(sys.argv[1])
         return 0
-    record = last_record()
+    (record,) = records()
     then, now = without_removed(record.read_text()), interface_of(ROOT / "include")
     with tempfile.TemporaryDirectory() as folder:
         found = breaks(then, now, pathlib.Path(folder))

@@ -199,7 +199,8 @@ TN_EXPORT int tn_client_holder(struct tn_client *client, const char *name, tn_ti
 
 /* ---- Keys ---------------------------------------------------------------------------------- */
 
-/* A key and its value. Both are followed by a zero byte, which their lengths do not count. */
+/* A key and its value. Both are followed by a zero byte, which their lengths do not count. Only the
+ * library allocates this struct, and a later release may append fields. */
 struct tn_pair {
     const char *key;
     size_t key_bytes;
@@ -346,13 +347,13 @@ enum tn_watch_kind {
     TN_WATCH_LIST_END,   /* your copy is complete, and changes follow */
 };
 
-/* Only the library allocates this struct, and a later release may append fields. */
+/* Only the library allocates this struct. */
 struct tn_watch_event {
     enum tn_watch_kind kind;
-    struct tn_pair pair; /* LIST_BEGIN, LIST_END: an empty key, and the revision of the list */
     /* Further events of this transaction or list follow. Use your copy of the keys only after an
      * event without it: then the copy is a state that the store has had. */
     bool more;
+    struct tn_pair pair; /* LIST_BEGIN, LIST_END: an empty key, and the revision of the list */
 };
 
 /* Watch a key, or with `is_prefix` all keys that begin with it. With `revision` 0, the watch lists

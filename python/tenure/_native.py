@@ -77,7 +77,7 @@ class _Write(Structure):
 
 
 class _WatchEvent(Structure):
-    _fields_ = [("kind", c_int), ("pair", _Pair), ("more", c_bool)]
+    _fields_ = [("kind", c_int), ("more", c_bool), ("pair", _Pair)]
 
 
 class _Operation(Structure):

@@ -27,8 +27,8 @@ BREAKS = {
                                    "uint64_t more"),
     "a_flag_that_moves_the_reserve": (r"(struct tn_write \{.*?)(bool reserved)",
                                       r"\1bool more; \2", "tn_write"),
-    "a_flag_in_front_of_others": (r"(bool is_conditional;.*?bool reserved\[)4",
-                                  r"bool more; \g<1>3", "bool more"),
+    "a_flag_in_front_of_others": (r"(bool is_conditional;.*?bool reserved\[)3",
+                                  r"bool more; \g<1>2", "bool more"),
     "a_renamed_field": (r"uint32_t members_count;", "uint32_t count;", "field members_count"),
     "a_removed_function": (r"void tn_node_stop\(.*?;", "", "Removed function"),
     "another_parameter": (r"(tn_group_hold\(.*?)uint64_t", r"\1uint32_t", "tn_group_hold"),
@@ -36,8 +36,11 @@ BREAKS = {
     "another_number_of_an_error": (r"TN_ERROR_BUSY = -3", "TN_ERROR_BUSY = -99", "TN_ERROR_BUSY"),
     "a_renamed_inline_function": (r"tn_version\(", "tn_more(", "Removed function"),
     "a_field_in_front_of_a_pair": (r"struct tn_pair \{", r"\g<0> int64_t more;", "int64_t more"),
-    "a_pair_that_grows_inside_an_event": (r"(struct tn_pair \{.*?)\n\};", r"\1 int64_t last;\n};",
-                                          "int64_t last"),
+    "a_field_after_the_pair_of_an_event": (r"struct tn_pair pair;", r"\g<0> bool last;",
+                                           "bool last"),
+    "flags_that_move_the_pair_of_an_event": (r"struct tn_pair pair;",
+                                             r"bool a; bool b; bool c; bool d; \g<0>",
+                                             "move the pair"),
     "a_removed_function_of_the_client": (r"int tn_watch_fd\(.*?;", "", "Removed function"),
     "another_value_of_a_macro": (r"TN_IF_ANY \(-1\)", "TN_IF_ANY (-2)", "TN_IF_ANY has changed"),
     "another_text_of_a_macro": (r'"log/"', '"logs/"', "TN_GROUP_LEASE_PREFIX"),
@@ -74,7 +77,7 @@ def changed(text, pattern, replacement):
 
 
 def grown(text):
-    for name in {name for _, name in interface.SIZE.findall(text)} | {"tn_holder"}:
+    for name in {name for _, name in interface.SIZE.findall(text)} | {"tn_holder", "tn_pair"}:
         text = changed(text, rf"(struct {name} \{{.*?)\n\}};", r"\1 uint64_t more;\n};")
     text = changed(text, "TN_MESSAGE_KINDS_END,", r"TN_MESSAGE_MORE, \g<0>")
     for name in ("TN_VERSION_MINOR ", "TN_FEATURE_LEVEL ", 'TN_VERSION_TEXT "'):
@@ -93,7 +96,8 @@ def symbols_in_released_versions(then):
 
 
 def main(folder):
-    then = interface.without_removed(interface.last_record().read_text())
+    (record,) = interface.records()
+    then = interface.without_removed(record.read_text())
     released = symbols_in_released_versions(then)
     added = released - set(re.findall(r"(tn_\w+) ?\(", then))
     suite.check("a_released_version_gets_no_new_symbol", released and not added, added)

@@ -290,7 +290,7 @@ static int read_item(struct tn_watch *watch, struct tn__why why)
     bool more = changed != NULL ? tn__key_watch_has_more(batch->items, batch->read_count)
                                 : batch->kind != TN_WATCH_LIST_END;
     watch->event =
-        (struct tn_watch_event){is_deleted ? TN_WATCH_DELETE : batch->kind, *watch->pair, more};
+        (struct tn_watch_event){is_deleted ? TN_WATCH_DELETE : batch->kind, more, *watch->pair};
     if (item == NULL) {
         watch->event.pair.revision = batch->revision;
     }
