@@ -91,10 +91,11 @@ class Members:
 
 def measure(groups: int, rounds: int,
             builds: list[dict[str, str]]) -> tuple[list[Restart], list[list[Restart]]]:
-    """The restarts of the first build with one value a group, and those of each with all."""
+    """The restarts of the first build with one value a group, and those of each with all. The last
+    build founds the cluster, because it may be an older release."""
     with tempfile.TemporaryDirectory(prefix="restart-") as folder:
         try:
-            members = Members(pathlib.Path(folder), groups, builds[0])
+            members = Members(pathlib.Path(folder), groups, builds[-1])
             members.fill(groups)
             empty = [members.restart(builds[0]) for _ in range(rounds)]
             members.fill(VALUES)
