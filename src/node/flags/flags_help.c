@@ -137,7 +137,7 @@ static void end_options(FILE *out, const struct tn__flags_program *program)
     }
     if (program->environment != NULL) {
         fprintf(out,
-                "\nEach option can also be set by an environment variable: %s and the name of "
+                "\nMost options can also be set by an environment variable: %s and the name of "
                 "the\noption in capitals, with _ for -.\n",
                 program->environment);
     }

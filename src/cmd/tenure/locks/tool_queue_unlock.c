@@ -78,8 +78,8 @@ static int dismiss_holders(struct tn__tool *tool, const struct tn__key_queue *qu
     char message[300];
     (void)snprintf(message, sizeof(message),
                    "the lock is free when its command has ended: the holder can't renew it any "
-                   "more. A client of etcd does not notice this; end it with tenure lease revoke "
-                   "%lld",
+                   "more. If it is a client of etcd, or has used --detach, end the lock with "
+                   "tenure lease revoke %lld",
                    (long long)tn__json_integer(first, "lease"));
     return report(tool, message);
 }

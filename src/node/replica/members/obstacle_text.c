@@ -143,7 +143,8 @@ static struct wording in_cluster(enum tn__obstacle_kind kind)
     switch (kind) {
     case TN_OBSTACLE_NOT_CONNECTED:
         return (struct wording){"@ is not connected",
-                                "Start it, or remove it: tenure members remove @"};
+                                "Start it, or replace it. To go on with fewer members: "
+                                "tenure members remove @"};
     case TN_OBSTACLE_DISK:
         return (struct wording){"the disk of @ is full, hangs or has lost data",
                                 "Repair it, or remove the member: tenure members remove @"};

@@ -13,7 +13,7 @@ const char *tn__obstacle_name(enum tn__obstacle_kind kind);
 void tn__obstacle_add_reason(struct tn__text *text, struct tn__obstacle obstacle,
                              const struct tn__roster *roster);
 
-/* Append "Start it, or remove it: tenure members remove c". */
+/* Append "Start it, or remove it: tenure groups remove 7 c". */
 void tn__obstacle_add_remedy(struct tn__text *text, struct tn__obstacle obstacle,
                              const struct tn__roster *roster);
 

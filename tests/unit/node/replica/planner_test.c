@@ -994,9 +994,11 @@ static void Z6_no_remedy_starts_or_removes_a_member_that_another_one_reaches(voi
         /* The group needs no link of a. */
         {"a(self,cut) b c(cut,absent) d e", "b c d", "stop", may_run},
         {"a(self,cut) b c(cut,absent,starting,announced)", NULL, "stop",
-         "c is not connected. Start it, or remove it: tenure members remove c"},
+         "c is not connected. Start it, or replace it. To go on with fewer members: "
+         "tenure members remove c"},
         {"a(self) b c(absent)", NULL, "stop",
-         "c is not connected. Start it, or remove it: tenure members remove c"},
+         "c is not connected. Start it, or replace it. To go on with fewer members: "
+         "tenure members remove c"},
     };
     check_rows(rows, COUNT(rows), tell_advice);
 }
