@@ -451,6 +451,7 @@ struct tn__world_group {
     struct tn__registers registers;
     struct tn__registers staged;       /* with files: after the values that are not committed yet */
     uint64_t committed_slot;           /* likewise: of the last value in `registers` */
+    uint64_t unsynced_slot;            /* likewise: of the first commit that is not durable, or 0 */
     bool is_pinned;                    /* likewise */
     struct tn__world_service *service; /* NULL: the group is no key-value store */
     struct tn_state_machine machine;   /* the registers, the members, or the store */

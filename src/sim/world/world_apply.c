@@ -284,13 +284,19 @@ struct tn__checkpoint_place tn__sim_checkpoint_place(struct tn__world_process *p
                                          .machines = {files, process->directory, "data"}};
 }
 
-/* K1: the log must be on the disk before the state that it leads to. */
+/* K1: the log must be on the disk before the state that it leads to. K6: so must the files of a
+ * machine, because the checkpoint replaces the log and has no copy of them. */
 static void judge_save(const struct tn__world_process *process, uint32_t key, uint64_t slot)
 {
     struct tn__wal_position position;
     if (!process->is_dying && tn__wal_locate(process->wal, key, slot, &position) != TN_OK) {
         tn__world_object(process->world, process->index, "K1",
                          "a checkpoint is saved before the log has stored its slot");
+    }
+    uint64_t unsynced_slot = process->groups[tn__world_index_of(key)].unsynced_slot;
+    if (unsynced_slot != 0 && unsynced_slot <= slot) {
+        tn__world_object(process->world, process->index, "K6",
+                         "a checkpoint is saved before the machine's files have its values");
     }
 }
 

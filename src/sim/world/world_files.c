@@ -33,9 +33,10 @@ static struct tn__world_database *database_of(const struct tn__world_group *grou
     return &group->process->data.databases[group->index];
 }
 
-static void make_durable(const struct tn__world_group *group)
+static void make_durable(struct tn__world_group *group)
 {
     *database_of(group) = (struct tn__world_database){group->registers, group->committed_slot};
+    group->unsynced_slot = 0;
 }
 
 static int commit(void *data, uint32_t index, uint64_t slot)
@@ -51,6 +52,7 @@ static int commit(void *data, uint32_t index, uint64_t slot)
     }
     group->registers = group->staged;
     group->committed_slot = slot;
+    group->unsynced_slot = group->unsynced_slot != 0 ? group->unsynced_slot : slot;
     if (happens(group, 4)) {
         make_durable(group);
     }
@@ -59,7 +61,7 @@ static int commit(void *data, uint32_t index, uint64_t slot)
 
 static uint64_t covered(void *data, uint32_t index)
 {
-    const struct tn__world_group *group = data;
+    struct tn__world_group *group = data;
     tn_maybe(index == group->index);
     if (happens(group, 4)) { /* simulates a background thread of the machine */
         make_durable(group);
