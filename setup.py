@@ -11,8 +11,8 @@ import shutil
 import subprocess
 import tempfile
 
-import setuptools  # type: ignore[import]
-from setuptools.command.build_ext import build_ext  # type: ignore[import]
+import setuptools
+from setuptools.command.build_ext import build_ext
 
 PROJECT = pathlib.Path(__file__).resolve().parent / "packaging/python"
 LIBRARY = "libtenure-client.so.0"
