@@ -63,8 +63,10 @@ first_example() { # first_example SYSTEM: README.md, "Try it", with the programs
     offline "$1" "$(shell_example)" && shell_example_has_worked "$folder/output"
 }
 
+# Debian 12 has Clang 22 only in its security archive, which debootstrap does not add.
 system_is_made() {
     debootstrap --variant=minbase "$suite" "$folder/base" && cp /etc/hosts "$folder/base/etc/" &&
+        sed -i "p; s/ $suite /-security $suite-security /" "$folder/base/etc/apt/sources.list" &&
         inside base 'apt-get update -q'
 }
 
