@@ -41,7 +41,8 @@
  * client has TLS, it first waits until the library's threads have left OpenSSL, for at most 5 s.
  * From then on calls return TN_ERROR_CLOSED, no lock is held, and no registration is active. Locks
  * and keys stay until they expire. To close them in a late handler or destructor, begin the program
- * with OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL).
+ * with OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL). Do that, too, if a thread of yours that
+ * has made calls with TLS may end during exit(): OpenSSL does not allow that during its cleanup.
  *
  * The library prints nothing, reads no terminal, installs no signal handler, and raises no
  * SIGPIPE. */

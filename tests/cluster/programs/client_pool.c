@@ -39,7 +39,7 @@ static pthread_t threads[THREADS_MAX];
 static int threads_count;
 static atomic_int successes, lookups, warnings, skipped_seconds;
 static atomic_int send_ms; /* the time that the next send() takes */
-static atomic_bool is_in_send, gets_at_exit, exits_in_warning;
+static atomic_bool is_in_send, is_in_handler, gets_at_exit, exits_in_warning;
 
 /* ---- The system ------------------------------------------------------------------------------ */
 
@@ -260,6 +260,9 @@ static void *keep_busy(void *unused)
         tn_watch_close(watch);
         successes++;
     }
+    while (gets_at_exit && !is_in_handler) { /* no thread may end during OpenSSL's cleanup */
+        usleep(1000);
+    }
     return unused;
 }
 
@@ -317,6 +320,7 @@ static int count(int of_warnings)
 /* It is registered before the client is opened, so it runs after any handler of OpenSSL. */
 static void at_exit(void)
 {
+    is_in_handler = true;
     if (gets_at_exit) {
         char state[32];
         (void)snprintf(state, sizeof(state), "held=%d active=%d sending=%d",
