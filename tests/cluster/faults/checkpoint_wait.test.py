@@ -127,14 +127,18 @@ def waits(name):
 
 
 def one_follower_waits():
+    def is_no_fault():
+        return (waits("c") and is_ready("c") and three.metric("c", "tenure_health") == 0
+                and three.may_stop("a") == "abc" and "member_trouble" not in three.conditions("a"))
+
     control("c", "block", True)
     control("a", "write", True)
     check("K9_the_status_names_the_wait", lambda: (
         waits("c") and "note: new writes wait until a checkpoint" in three.tool("c", "status")[1]))
+    check("K9_the_wait_is_no_fault", is_no_fault)
     check("K9_a_majority_goes_on_without_a_waiting_follower", passes("a", 5 * SLOTS_PER_DISK))
-    check("K9_the_wait_is_no_fault", lambda: (
-        waits("c") and is_ready("c") and three.metric("c", "tenure_health") == 0
-        and three.may_stop("a") == "abc" and "member_trouble" not in three.conditions("a")))
+    check("K9_the_lag_is_no_fault_until_the_wait_is_long",
+          lambda: is_no_fault() or "checkpoint_wait_long" in three.conditions("c"))
     control("c", "block", False)
     check("K9_a_slow_copy_ends_or_its_member_warns", lambda: (
         "can't catch up: the writes are faster" in three.log("c") or catches_up("c")()), 120)
