@@ -4,8 +4,8 @@
  *     success   the changes
  *     failure   a read of each compared key, which shows what has not held
  *
- * Keys with a TTL need leases: see client/keys/ttl_leases.h. A deletion by prefix adds a comparison,
- * and may need several attempts: see client/keys/deletion_check.h. */
+ * Keys with a TTL need leases: see client/keys/ttl_leases.h. A deletion by prefix adds a
+ * comparison, and may need several attempts: see client/keys/deletion_check.h. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <stdio.h>
