@@ -53,6 +53,7 @@ static void await_end(struct tn_call *call)
 static int count_entries(const char *path)
 {
     DIR *folder = opendir(path);
+    CHECK(folder != NULL);
     int count = 0;
     while (readdir(folder) != NULL) {
         count++;

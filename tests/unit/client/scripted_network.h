@@ -279,8 +279,10 @@ static inline void play_request(struct peer *peer, const char *body)
 static inline ssize_t transfer(struct peer *peer, char *bytes, size_t size, bool is_write)
 {
     if (peer->session == NULL) {
+        /* NOLINTBEGIN(clang-analyzer-unix.BlockInCriticalSection): the socket does not block */
         ssize_t count = is_write ? send(peer->socket, bytes, size, MSG_NOSIGNAL)
                                  : recv(peer->socket, bytes, size, 0);
+        /* NOLINTEND(clang-analyzer-unix.BlockInCriticalSection) */
         return count > 0 ? count : count < 0 && errno == EAGAIN ? 0 : -1;
     }
     int count = is_write ? SSL_write(peer->session, bytes, (int)size)
