@@ -58,7 +58,7 @@ struct tn_registration {
     bool is_denied;  /* its health has been that */
     bool is_removed; /* ENDED: a member has confirmed the close */
     struct tn__registration decisions;
-    json_t *put; /* the request with the wanted value; it is replaced, but never changed */
+    json_t *put; /* the request with the wanted value; a step sends a copy, outside the mutex */
     enum tn__registration_outcome outcome; /* of the last step */
     int64_t revision;                      /* of the key at the last read; 0: it was missing */
     int error;                             /* of the last step that has failed */
@@ -111,7 +111,7 @@ static struct tn__call_request make_request(const struct tn_registration *regist
                                              json_pack("{s:I, s:I}", "ID", lease, "TTL", seconds)};
     case TN_REGISTRATION_DO_PUT:
         return (struct tn__call_request){
-            .path = "/v3/kv/put", .body = json_incref(registration->put), .is_once = true};
+            .path = "/v3/kv/put", .body = json_deep_copy(registration->put), .is_once = true};
     case TN_REGISTRATION_DO_RENEW:
         return (struct tn__call_request){.path = "/v3/lease/keepalive",
                                          .body = json_pack("{s:I}", "ID", lease)};
@@ -119,7 +119,7 @@ static struct tn__call_request make_request(const struct tn_registration *regist
         return (struct tn__call_request){.path = "/v3/kv/range",
                                          .body = tn__json_range(key, key_bytes, false)};
     case TN_REGISTRATION_DO_WRITE:
-        return if_unchanged(registration, "request_put", json_incref(registration->put));
+        return if_unchanged(registration, "request_put", json_deep_copy(registration->put));
     case TN_REGISTRATION_DO_DELETE:
         return if_unchanged(registration, "request_delete_range",
                             tn__json_range(key, key_bytes, false));
