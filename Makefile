@@ -317,6 +317,7 @@ calls: build ## fail each system call of a member once, at each place
 	@tests/cluster/faults/system_calls.test.py --all
 
 tsan: $(if $(ONLY),only-setup,test-setup) ## CI's tests with threads, under TSan; ONLY=others
+	@$(if $(ONLY),,tools/unpack.sh etcd)
 	@test -f build-tsan/build.ninja || cmake --preset tsan $(CONFIGURE)
 	@$(TEST) --build build-tsan \
 		$(if $(ONLY),,--set test --set ci --set ci-asan --only '$(THREAD_TESTS)')
