@@ -135,6 +135,14 @@ static int release(int unused)
     return tn_lock_close(lock, WHY);
 }
 
+/* No thread may end during OpenSSL's cleanup, which runs before at_exit(). */
+static void outlast_cleanup(void)
+{
+    while (gets_at_exit && !is_in_handler) {
+        usleep(1000);
+    }
+}
+
 static void *get_once(void *unused)
 {
     if (get(LONG_MS) == TN_OK) {
@@ -142,6 +150,7 @@ static void *get_once(void *unused)
     } else {
         warnx("%s", why);
     }
+    outlast_cleanup();
     return unused;
 }
 
@@ -260,9 +269,7 @@ static void *keep_busy(void *unused)
         tn_watch_close(watch);
         successes++;
     }
-    while (gets_at_exit && !is_in_handler) { /* no thread may end during OpenSSL's cleanup */
-        usleep(1000);
-    }
+    outlast_cleanup();
     return unused;
 }
 
