@@ -29,6 +29,9 @@ static void jobs_run_alone_and_standbys_take_over(void **state)
         all.trusting[0] += result.jobs.trusting[0];
         all.trusting[1] += result.jobs.trusting[1];
         all.losses += result.jobs.losses;
+        all.deletions[0] += result.jobs.deletions[0];
+        all.deletions[1] += result.jobs.deletions[1];
+        all.refused_deletions += result.jobs.refused_deletions;
         all.takeovers += result.jobs.takeovers;
         for (uint32_t i = 0; i < TN_OUTAGES_COUNT; i++) {
             all.outages[i] += result.jobs.outages[i];
@@ -39,6 +42,7 @@ static void jobs_run_alone_and_standbys_take_over(void **state)
     }
     assert_true(all.runs[0] >= SEEDS && all.runs[1] >= SEEDS);
     assert_true(all.trusting[0] >= SEEDS && all.trusting[1] >= SEEDS);
+    assert_true(all.deletions[0] > 0 && all.deletions[1] > 0 && all.refused_deletions > 0);
     assert_true(all.losses >= SEEDS / 4 && all.takeovers >= SEEDS / 4);
 }
 

@@ -3,8 +3,6 @@
 
 #include "common/locks/durable_queue.h"
 
-#define ATTEMPTS_MAX 10
-
 bool tn__deletion_check_add(struct tn__deletion_check *check, json_t *range)
 {
     json_t *compare =
@@ -13,44 +11,40 @@ bool tn__deletion_check_add(struct tn__deletion_check *check, json_t *range)
     return json_array_append_new(check->compares, tn__json_merge(compare, range)) == 0;
 }
 
-bool tn__deletion_check_may_retry(struct tn__deletion_check *check)
+static json_int_t bound_of(const json_t *compare)
 {
-    return ++check->failures < ATTEMPTS_MAX;
+    return tn__json_integer(compare, "create_revision");
 }
 
-/* Only the first read leaves out the values. etcd 3.7 then leaves out the leases, too, so the
- * comparison stays as it is, and fails again. */
 json_t *tn__deletion_check_read(struct tn__deletion_check *check, size_t index)
 {
     const json_t *compare = json_array_get(check->compares, index);
-    check->has_lease = false;
     return json_pack("{s:O, s:O, s:b, s:I}", "key", json_object_get(compare, "key"), "range_end",
-                     json_object_get(compare, "range_end"), "keys_only", check->failures == 1,
-                     "min_create_revision",
-                     (json_int_t)tn__json_number(compare, "create_revision", 0));
+                     json_object_get(compare, "range_end"), "keys_only",
+                     tn__deletion_begin_read(&check->deletion), "min_create_revision",
+                     bound_of(compare));
 }
 
 bool tn__deletion_check_finds_lock(struct tn__deletion_check *check, const json_t *pair,
                                    struct tn__json_bytes key)
 {
-    int64_t lease = tn__json_integer(pair, "lease");
-    size_t name_bytes = tn__durable_name_bytes(key.at, key.count);
-    check->has_lease = check->has_lease || lease != 0;
-    if (!tn__durable_is_lock_key(key.at, key.count, name_bytes, lease)) {
+    if (!tn__deletion_finds_lock(&check->deletion, key.at, key.count,
+                                 tn__json_integer(pair, "lease"))) {
         return false;
     }
-    key.at[name_bytes] = '\0';
+    key.at[tn__durable_name_bytes(key.at, key.count)] = '\0';
     return true;
 }
 
 bool tn__deletion_check_pass(struct tn__deletion_check *check, size_t index, int64_t revision)
 {
     json_t *compare = json_array_get(check->compares, index);
-    if (!check->has_lease && json_object_get(compare, "lease") != NULL) {
+    json_int_t bound = tn__deletion_next_bound(&check->deletion, bound_of(compare), revision);
+    if (bound == 0) {
         return true;
     }
     (void)json_object_del(compare, "lease");
-    return json_object_update_new(compare,
-                                  json_pack("{s:s, s:s, s:I}", "target", "CREATE", "result", "LESS",
-                                            "create_revision", (json_int_t)revision + 1)) == 0;
+    return json_object_update_new(compare, json_pack("{s:s, s:s, s:I}", "target", "CREATE",
+                                                     "result", "LESS", "create_revision", bound)) ==
+           0;
 }

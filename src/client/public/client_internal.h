@@ -190,6 +190,12 @@ int tn__client_request(struct tn__scope *scope, struct tn__call_request request,
 int tn__channel_read_page(struct tn__channel *channel, struct tn__page *page, tn_time timeout_ns,
                           json_t **answer, struct tn__why why);
 
+/* Prepare the next attempt of a deletion that has failed by its check. `end` 0: each page gets one
+ * round. After TN_ERROR_CONFLICT, `*index` is that of the range which can't be deleted. */
+struct tn__deletion_check;
+int tn__client_check_deletion(struct tn__scope *scope, struct tn__deletion_check *check,
+                              tn_time end, size_t *index);
+
 /* The operation's `lock` and `outer` locks must stay valid until the performer returns. */
 tn__performer tn__perform_lock, tn__perform_release;
 

@@ -9,7 +9,6 @@
 #define _GNU_SOURCE
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include <tenure/version.h>
@@ -19,8 +18,6 @@
 #include "client/keys/ttl_leases.h"
 #include "client/public/client_internal.h"
 #include "common/os/clock.h"
-
-#define SKIP_CHECK "set ends_locks"
 
 /* No error has this value. Nothing was written, although the guard and all conditions hold. */
 #define CHECK_HAS_FAILED 1
@@ -320,53 +317,6 @@ static int begin_check(const struct changes *changes, struct tn__deletion_check 
     return TN_OK;
 }
 
-static int check_pairs(struct tn__deletion_check *check, const json_t *pairs,
-                       const struct tn_write *write, struct tn__why why)
-{
-    int error = TN_OK;
-    for (size_t i = 0; i < json_array_size(pairs) && error == TN_OK; i++) {
-        const json_t *pair = json_array_get(pairs, i);
-        struct tn__json_bytes key = tn__json_decode(pair, "key");
-        if (key.at == NULL) {
-            error = tn__why_shortage(why, ENOMEM);
-        } else if (tn__deletion_check_finds_lock(check, pair, key)) {
-            char prefix[201];
-            (void)snprintf(prefix, sizeof(prefix), "%.*s",
-                           (int)tn__smaller(write->key_bytes, sizeof(prefix) - 1), write->key);
-            error = tn__why_fail(why, TN_ERROR_CONFLICT, TN_DELETION_COVERS_LOCK, prefix, key.at,
-                                 SKIP_CHECK);
-        }
-        free(key.at);
-    }
-    return error;
-}
-
-/* Read the range `index` of the check, which is the prefix of `write`. Each page is read at the
- * present revision, so a compaction does no harm. `end` 0: each page gets one round. */
-static int check_prefix(struct tn__channel *channel, struct tn__deletion_check *check, size_t index,
-                        const struct tn_write *write, tn_time end, struct tn__why why)
-{
-    struct tn__page page = {.range = tn__deletion_check_read(check, index),
-                            .limit = TN_PAGE_PAIRS_FIRST};
-    int64_t revision = 0;
-    int error = page.range != NULL ? TN_OK : tn__why_shortage(why, ENOMEM);
-    while (error == TN_OK && page.limit > 0) {
-        json_t *answer = NULL;
-        page.revision = 0;
-        error = tn__channel_read_page(channel, &page, end != 0 ? tn__client_time_left(end) : 0,
-                                      &answer, why);
-        revision = revision != 0 ? revision : page.revision;
-        error =
-            error == TN_OK ? check_pairs(check, json_object_get(answer, "kvs"), write, why) : error;
-        json_decref(answer);
-    }
-    json_decref(page.last);
-    json_decref(page.range);
-    return error != TN_OK || tn__deletion_check_pass(check, index, revision)
-               ? error
-               : tn__why_shortage(why, ENOMEM);
-}
-
 /* After an attempt that has failed by the check. `conflict` gets the index of a prefix. */
 static int prepare_retry(struct tn__scope *scope, const struct changes *changes,
                          struct tn__deletion_check *check, tn_time end, size_t *conflict)
@@ -375,25 +325,14 @@ static int prepare_retry(struct tn__scope *scope, const struct changes *changes,
         return tn__why_fail(scope->why, TN_ERROR_CONFLICT,
                             "a condition does not hold: read the keys again");
     }
-    struct tn__channel *channel = tn__channel_take(scope->client);
-    if (channel == NULL) {
-        return tn__why_shortage(scope->why, ENOMEM);
-    }
-    channel->code[0] = '\0';
-    tn__caller_set_wakes(&channel->caller, scope->cancel, -1);
-    bool may_retry = tn__deletion_check_may_retry(check);
-    int error = TN_OK;
-    for (size_t i = 0, index = 0; i < changes->count && error == TN_OK; i++) {
+    size_t range;
+    int error = tn__client_check_deletion(scope, check, end, &range);
+    for (size_t i = 0, index = 0; i < changes->count && error == TN_ERROR_CONFLICT; i++) {
         const struct tn_write write = write_at(changes, i);
-        if (is_checked(&write)) {
-            error = may_retry ? check_prefix(channel, check, index++, &write, end, scope->why)
-                              : tn__why_fail(scope->why, TN_ERROR_CONFLICT, TN_DELETION_IS_OUTRUN,
-                                             SKIP_CHECK);
-            *conflict = error == TN_ERROR_CONFLICT ? i : 0;
+        if (is_checked(&write) && index++ == range) {
+            *conflict = i;
         }
     }
-    memcpy(scope->code, channel->code, sizeof(scope->code));
-    tn__channel_return(channel);
     return error;
 }
 

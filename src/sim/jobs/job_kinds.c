@@ -6,6 +6,8 @@
 #define SETTLE_NS (2 * TN_SECOND)
 #define FAULT_NS (8 * TN_SECOND)
 #define TURN_NS (800 * TN_MILLISECOND)
+#define CLEANER_DELAY_NS (50 * TN_MILLISECOND)
+#define DELETIONS_COUNT 4U
 
 /* Each of two rivals may pass a waiter twice: before it has a key, and when it moves to the end. */
 #define PASSES_MAX 4U
@@ -150,6 +152,25 @@ static void try_upgrade(const struct kinds_trial *trial)
         pass_time(trial, SETTLE_NS);
         tn__job_repeat(trial->third);
         (void)gets_lock(trial, trial->third, "the only holder gets no nested lock");
+    }
+}
+
+/* A durable job arrives at any step of a deletion of its range. */
+static void try_deletions(const struct kinds_trial *trial)
+{
+    for (uint32_t i = 0; i < DELETIONS_COUNT; i++) {
+        const struct tn__job_plan plan = plan_kind(trial, true);
+        tn__jobs_clean(trial->jobs, plan.first, CLEANER_DELAY_NS);
+        pass_time(trial, tn__jobs_below(trial->jobs, 16 * CLEANER_DELAY_NS));
+        tn__job_start(trial->first, &plan);
+        pass_time(trial, SETTLE_NS);
+        tn__job_cancel(trial->first);
+        tn_time until = trial->world->now + PATIENCE_NS;
+        while (trial->first->is_active && tn__world_step(trial->world, until)) {
+        }
+        if (!demand(trial, !trial->first->is_active, "job.turn", "a cancelled job does not end")) {
+            return;
+        }
     }
 }
 
@@ -312,8 +333,8 @@ static void end_all_jobs(const struct kinds_trial *trial)
 void tn__jobs_try_kinds(struct tn__jobs *jobs, struct tn__faults *faults)
 {
     /* Those with a fault leave locks behind, so a run has only one of them, at its end. */
-    static void (*const trials[])(const struct kinds_trial *trial) = {try_only_readers, try_turns,
-                                                                      try_nesting, try_upgrade};
+    static void (*const trials[])(const struct kinds_trial *trial) = {
+        try_only_readers, try_turns, try_nesting, try_upgrade, try_deletions};
     static void (*const faulty[])(const struct kinds_trial *trial) = {try_silence, try_stall,
                                                                       try_lone_stall};
     if (jobs == NULL || jobs->world->options.store == 0 || jobs->world->lasting != 0) {

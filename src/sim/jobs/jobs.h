@@ -27,6 +27,7 @@
  *   job.turn      neither kind starves the other, a nested job gets its lock, and the checks of
  *                 durable jobs take no lock. A plain job gets its lock at a member that can't read
  *   job.keeps     a holder keeps its plain lock through each kind of outage of its member
+ *   job.deletion  a checked deletion of the lock's range deletes no key of a holder or waiter
  *   job.place     a standby does not leave a member that is well
  *   job.memory    a frozen endpoint costs a program one timeout, however many locks it takes
  *   job.gone      no member keeps the wait of a job that has given up
@@ -52,8 +53,10 @@ struct tn__jobs_counts {
     uint64_t outages_balanced;          /* those of a job with one address */
     uint64_t outages_witnessed;         /* those in which the majority needed a witness */
 
-    uint64_t runs[2];     /* under a plain lock, and under a durable one */
-    uint64_t trusting[2]; /* waits of these kinds that began without probes and status request */
+    uint64_t runs[2];      /* under a plain lock, and under a durable one */
+    uint64_t trusting[2];  /* waits of these kinds that began without probes and status request */
+    uint64_t deletions[2]; /* of the lock's range: without a read of leases, and after one */
+    uint64_t refused_deletions;
     uint64_t losses;
     uint64_t takeovers; /* trials that have come to their end */
 };

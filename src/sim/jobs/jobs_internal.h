@@ -4,6 +4,7 @@
  *   job_host.c      one job: its process, its timers and its connections
  *   job_ports.c     its requests at the ports of locks
  *   job_store.c     its requests at etcd's server
+ *   job_cleaner.c   a program that deletes their range, and job.deletion
  *   job_judge.c     job.alone, job.time, job.key, job.keeps and job.reason
  *   job_majority.c  which majority is steady
  *   job_kinds.c     job.check and job.turn
@@ -183,6 +184,11 @@ void tn__job_store_unlock(struct tn__job *job);
 
 /* False: the request is not for etcd's server. */
 bool tn__job_store_send(struct tn__job_request *request, tn_time late_ns);
+
+/* ---- job_cleaner.c --------------------------------------------------------------------------- */
+
+/* Begin a deletion at this member. `delay_ns` is that of each message. */
+void tn__jobs_clean(struct tn__jobs *jobs, uint32_t process, tn_time delay_ns);
 
 /* ---- job_majority.c -------------------------------------------------------------------------- */
 

@@ -104,10 +104,10 @@ static int check_no_lock(struct write *write, size_t index)
 
 static int prepare_retry(struct write *write)
 {
-    int status = tn__deletion_check_may_retry(&write->check)
+    int status = tn__deletion_may_retry(&write->check.deletion)
                      ? TN_CMD_DONE
                      : tn__tool_fail(write->tool, TN_CMD_FAILED, "conflict", TN_DELETION_IS_OUTRUN,
-                                     "add --yes");
+                                     TN_DELETION_ATTEMPTS_MAX, "add --yes");
     for (size_t i = 0; i < json_array_size(write->check.compares) && status == TN_CMD_DONE; i++) {
         status = check_no_lock(write, i);
     }
