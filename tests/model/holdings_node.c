@@ -86,6 +86,7 @@ static void hear_heartbeats(const struct holdings *state, bool leads, struct tn_
     log->status.stored = is_known || (state->lack == LACKS_KNOWING && !leads) ? slot : 0;
     log->status.leader = leaders != 0 ? (tn_node_id)(__builtin_ctz(leaders) + 1) : 0;
     log->ahead = holdings_holders(state, key, slot + 1);
+    log->informed = holdings_holders(state, key, (uint32_t)log->newest.first_slot - 1);
     log->holders = leaders != 0 ? holdings_holders(state, key, 1) & up_of(state) : 0;
     log->is_in_use = !log->is_witnessed;
     log->has_copies = slot != 0;

@@ -1195,6 +1195,38 @@ static void X6_a_learner_that_has_never_caught_up_is_no_copy(void **state)
     check_rows(rows, COUNT(rows), tell_only_copies);
 }
 
+/* `informed`: the members that have committed the group's configuration, as letters. The leader of
+ * the group has halted before its first heartbeat. */
+static void tell_may_stop_without_heartbeat(struct tn__seen *seen, const char *informed,
+                                            struct tn__text *text)
+{
+    const struct tn__roster *roster = seen->roster;
+    const struct tn__placement all = tn__placement_of_all(roster, GROUP);
+    struct tn__obstacle why[TN_MEMBERS_MAX];
+    struct tn__own_log log = {
+        .status = {.leader = 3, .committed = 6, .configuration = roster->version, .voters = 7},
+        .newest = {.first_slot = 2, .version = roster->version, .voters = 7},
+        .state = TN_GROUP_SOUND,
+        .is_in_use = true};
+    for (; *informed != '\0'; informed++) {
+        log.informed |= tn__member_bit((uint32_t)(*informed - 'a'));
+    }
+    scene.groups[0] = tn__seen_group(seen, &all, &log, false);
+    seen->groups_count = 1;
+    tn__text_add(text, "may stop:");
+    add_members(text, tn__plan_may_stop(seen, why));
+}
+
+static void Z5_a_configuration_that_all_have_committed_needs_no_heartbeat(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {"a(self) b c", NULL, "abc", "may stop: a b c"},
+        {"a(self) b c", NULL, "ac", "may stop:"},
+    };
+    check_rows(rows, COUNT(rows), tell_may_stop_without_heartbeat);
+}
+
 /* ---- Texts ----------------------------------------------------------------------------------- */
 
 static void each_obstacle_has_a_reason_and_a_remedy_that_fit_a_message(void **state)
@@ -1376,6 +1408,7 @@ int main(void)
         cmocka_unit_test(Z4_a_change_can_be_cancelled_until_the_vote_is_lost),
         cmocka_unit_test(an_address_of_an_operator_is_pinned),
         cmocka_unit_test(Z5_a_member_may_stop_if_the_others_go_on_at_once),
+        cmocka_unit_test(Z5_a_configuration_that_all_have_committed_needs_no_heartbeat),
         cmocka_unit_test(Z6_may_stop_says_why_it_is_no),
         cmocka_unit_test(Z6_no_remedy_starts_or_removes_a_member_that_another_one_reaches),
         cmocka_unit_test(K9_a_wait_for_a_member_that_the_writes_outrun_names_that),
