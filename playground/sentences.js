@@ -71,7 +71,7 @@ function ballotWords(ballot) {
     const token = parts.lease === "none" ? undefined : parts.lease ?? parts.token;
     return `attempt ${parts.attempt} of node ${parts.node}` +
         (parts.run ? " after its restart" :
-            parts.restarted ? ", counted anew since a restart" : "") +
+            parts.restarted ? ", counted anew since some node restarted" : "") +
         (token ? `, as the leader with token ${token}` : "") +
         (parts.released ? ", which was released" : "");
 }

@@ -79,6 +79,7 @@ struct tn__tool {
      * `outcome`. The sides of migrate share it. NULL: the command has no such field. */
     bool *may_be_done;
     const char *side; /* of migrate: "from" or "to"; NULL: the command has only one */
+    uint32_t silent_members; /* that tool_holders.c has warned of, by their place in /v1/status */
     bool checks_deletion; /* the write has the check of client/keys/deletion_check.h */
 };
 

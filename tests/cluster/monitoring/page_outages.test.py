@@ -10,6 +10,7 @@ import shutil
 import signal
 import sys
 import tempfile
+import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "house"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
@@ -19,6 +20,7 @@ import logins  # noqa: E402
 import tap  # noqa: E402
 from console import Console, Member, start_nginx  # noqa: E402
 from lock_calls import Session, call  # noqa: E402
+from relay import Relay  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="page-outages-"))
 LEASE_S = 5
@@ -42,12 +44,24 @@ def kill(members, *indexes):
         members.members[index].wait()
 
 
+def complaint_of(members, *words):
+    status, _, said = cluster.run([cluster.TENURE, *words, "--endpoints", members.endpoint(0)])
+    assert status == 0, said
+    return said
+
+
 def all_kinds_of_locks(first):
     first.call("lease/grant", ID="161", TTL="3600")
     first.put("deploy/a1", "robot", 161)
     window.open(first.url)
     check("lists_a_durable_lock_in_the_overview", window.shows("#locks", r"deploy\s+robot")
           and "No lock" not in window.text("#locks"), "#locks")
+    window.go("#locks")
+    check("does_not_deny_it_in_the_tab", window.shows("#locks", "No plain lock is known")
+          and window.shows("#durable", r"deploy\s+robot"), "#locks")
+    window.go("#locks?prefix=eploy")
+    check("nor_with_a_filter", window.shows("#locks", "No plain lock begins like this")
+          and window.shows("#durable", "No durable lock begins like this"), "#locks")
     first.send("/v1/acquire", {"name": "report", "table": "jobs", "label": "cron",
                                "ttl_ms": 600000, "wait_ms": 30000})
     for view in ("overview", "locks"):
@@ -71,6 +85,9 @@ def holders_and_waiters(members):
     check("misses_the_member_of_the_waiters",
           window.shows("#locks", r"n3 has not answered.*billing\s+first.*not known at n3"),
           "#locks table")
+    for words in ["who", "billing"], ["locks"]:
+        said = complaint_of(members, *words)
+        suite.check(f"{words[0]}_misses_it_too", said.count("n3 has not answered") == 1, said)
     members.members[2].send_signal(signal.SIGCONT)
     for waiter in waiters:
         waiter.close()
@@ -109,6 +126,52 @@ def locks(members):
     kill(members, 0, 1, 2)
 
 
+def start_behind(relay):
+    (SCRATCH / "cuts").mkdir()
+    members = cluster.Cluster(3, "1s", [], SCRATCH / "cuts")
+    for one, closed in enumerate(cluster.free_ports(3)):
+        members.peers_of[one] = [relay.add((one, other), port) if other != one else closed
+                                 for other, port in enumerate(members.peer_ports)]
+    relay.start()
+    return members.start_all().wait_ready()
+
+
+def cut_links():
+    relay = Relay()
+    members = start_behind(relay)
+    first = Member(members, 0)
+    first.call("lease/grant", ID="161", TTL="3600")
+    first.put("deploy/a1", "robot", 161)
+    window.open(f"{first.url}/#locks")
+    suite.check("locks_gives_no_warning_without_a_cause",
+                cluster.wait_for(lambda: complaint_of(members, "locks") == ""))
+    for (_, dialled), way in relay.ways.items():
+        way.cut = dialled != 0  # a member dials those before it, so n1 keeps its links
+    check("names_a_cut_between_the_others",
+          window.shows("#verdict.warn", "link between n[23] and n[23]"))
+    relay.cut({0})
+    check("calls_its_copy_old", window.shows("#verdict.bad", "^No majority.*may be out of date")
+          and window.shows("#durable", r"deploy\s+robot"))
+    said = complaint_of(members, "locks")
+    suite.check("so_does_locks", "durable locks may be out of date" in said, said)
+    frozen_member(members)
+    kill(members, 0, 1, 2)
+    relay.stop()
+
+
+def frozen_member(members):
+    cluster.freeze(members.members[0])
+    then = time.localtime(time.time() + 5)  # the page gives a request up after 10 s
+    window.value("location.hash = '#leases'")
+    check("shows_no_former_view_under_another_tab",
+          cluster.wait_for(lambda: "deploy" not in window.text("main"))
+          and not window.text("#trouble"))
+    since = window.shows("#verdict", r"has not answered since (\d+):(\d+):(\d+)")
+    hours, minutes, seconds = map(int, since.groups())
+    ahead = (hours - then.tm_hour) * 3600 + (minutes - then.tm_min) * 60 + seconds - then.tm_sec
+    check("names_the_time_of_the_last_answer", -ahead % 86400 < 43200)
+
+
 def log_in(user):
     window.shows("#login:not([hidden])", "Log in")
     window.value(f"void ($('name').value = '{user}', $('password').value = '{logins.PASSWORD}',"
@@ -132,6 +195,8 @@ def without_rights(url):
                               ("#leases", "#leases")):
         window.go(address)
         check(f"nor_the_list_{selector[1:]}", window.shows(selector, "that you may read"))
+    window.go("#users")
+    check("nor_the_list_of_roles", window.shows("#roles", "You have none"))
     window.click("#logout")
 
 
@@ -148,9 +213,9 @@ def outage(members, root):
     check("says_why_a_view_is_missing", window.shows("#trouble", "not connected to a majority"))
     window.click("#logout")
     log_in("root")
-    check("says_that_a_login_needs_a_quorum",
-          window.shows("#refusal", "A login needs a quorum.*not connected to a majority")
-          and "a value" not in window.value("$('main').textContent"))
+    check("says_that_a_login_needs_a_quorum", window.shows(
+        "#refusal", r"A login needs a quorum.* at \d+:\d+.*not connected to a majority")
+        and "a value" not in window.value("$('main').textContent"))
     for index in (1, 2):
         members.start(index)
     become("root")
@@ -199,6 +264,7 @@ def main():
         window.pretend(1280, "light")
         logins_and_outages(with_logins)
         locks(with_tables)
+        cut_links()
         errors = [error for error in window.errors() if error.get("source") != "network"]
         suite.check("its_script_has_no_errors", not errors, errors)
     finally:

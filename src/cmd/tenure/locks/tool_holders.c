@@ -154,6 +154,21 @@ static json_t *members_in(const json_t *answer, const char *from, const json_t *
     return names;
 }
 
+static void warn_of_silent_members(const struct collection *collection, const json_t *members)
+{
+    uint32_t *warned = &collection->tool->silent_members;
+    for (size_t i = 0; i < json_array_size(members) && i < TN_MEMBERS_MAX; i++) {
+        const char *name = tn__json_text(json_array_get(members, i), "name", "");
+        if (json_object_get(collection->asked, name) == NULL && (*warned >> i & 1U) == 0) {
+            *warned |= 1U << i;
+            tn__cmd_print(stderr,
+                          "tenure: member %s has not answered, so holders and waiters there are "
+                          "not known\n",
+                          name);
+        }
+    }
+}
+
 json_t *tn__holders_collect(struct tn__tool *tool, const json_t *status, const json_t *answer,
                             const char *url)
 {
@@ -178,6 +193,7 @@ json_t *tn__holders_collect(struct tn__tool *tool, const json_t *status, const j
             collect_at_url(&collection, member_url);
         }
     }
+    warn_of_silent_members(&collection, members);
     json_decref(collection.asked);
     return collection.locks;
 }

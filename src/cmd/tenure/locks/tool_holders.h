@@ -18,7 +18,8 @@ bool tn__holders_ask_all(struct tn__tool *tool, const char *url, json_t **answer
 
 /* Send GET `url` (/v1/who or /v1/leases) to the members that `answer` lacks. `answer` and `status`
  * are those of the current endpoint. Returns a JSON object that maps each lock name to an array of
- * the members' reports on that lock. A report is included only if it shows a holder or a waiter. */
+ * the members' reports on that lock. A report is included only if it shows a holder or a waiter.
+ * It warns of each member that gives no answer, once in a run of the tool. */
 json_t *tn__holders_collect(struct tn__tool *tool, const json_t *status, const json_t *answer,
                             const char *url);
 

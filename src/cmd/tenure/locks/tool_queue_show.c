@@ -286,6 +286,10 @@ int tn__queue_find(struct tn__tool *tool, const char *name, bool is_prefix, cons
     if (search.is_optional && tn__json_number(json_object_get(member, "store"), "keys", 0) == 0) {
         return TN_CMD_DONE;
     }
+    const char *not_ready = tn__json_text(member, "not_ready", NULL);
+    if (not_ready != NULL) {
+        tn__cmd_print(stderr, "tenure: durable locks may be out of date here: %.300s\n", not_ready);
+    }
     json_t *names = json_object();
     int status = tn__tool_ensure_login(tool);
     if (status == TN_CMD_DONE) {

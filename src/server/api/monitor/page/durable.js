@@ -117,8 +117,10 @@ class DurableLocks {
         const rows = await Promise.all(
             this.names.slice(0, this.most).map(name => durableRows(name, this.visit.signal)));
         const isSearching = this.searchAt === 0, rest = this.searchAt - Date.now();
-        return [durableTable(rows.flat(), isSearching ? ""
-            : `The key-value store has none${thatYouMayRead()}.`),
+        const none = this.visit.fields.prefix
+            ? `No durable lock${thatYouMayRead()} begins like this.`
+            : `The key-value store has none${thatYouMayRead()}.`;
+        return [durableTable(rows.flat(), isSearching ? "" : none),
         remark(isSearching ? "The search goes on." : this.names.length > this.most
             ? "There are more. In the tab Locks, type the beginning of a name."
             : rest > PERIOD_MS ? `The next search for new locks is in ${span(rest)}.` : "")];

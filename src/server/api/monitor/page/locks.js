@@ -106,11 +106,12 @@ async function ownLocks(fields) {
     const tables = lockTables(), {prefix, table: chosen} = fields;
     const pages = await Promise.all((chosen ? [chosen] : tables).map(
         table => getLocks(table, chosen ? fields : {prefix}, ROWS_ON_PAGE)));
+    const none = `No ${cluster.status.has_store ? "plain " : ""}lock`;
     return section("locks", "Locks",
         tables.length < 2 ? "" : choices("Tables", [link("All tables", "locks", {prefix}, !chosen),
             tables.map(table => link(shownBytes(table), "locks", {prefix, table}, table === chosen))
         ].flat()),
-        locksTable(pages, prefix ? "No lock begins like this." : "No lock is known here."),
+        locksTable(pages, prefix ? `${none} begins like this.` : `${none} is known here.`),
         chosen ? pager("locks", fields, pages[0].next) : choices("Pages", pages.map(
             ({table, next}) => !next ? "" : link(["Next page of ", shownBytes(table)], "locks",
                 {prefix, table, from: next}))));

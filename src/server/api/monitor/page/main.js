@@ -71,7 +71,8 @@ class Visit {
         const isDenied = isRefusal(error, CODES.denied);
         if (isDenied) session.readAt = 0;
         if (isDenied || $("view").ariaBusy === "true") this.show([]);
-        const reason = error instanceof Error ? error.message : String(error);
+        const reason = !(error instanceof Error) ? String(error)
+            : error.name === "TimeoutError" ? "the member has not answered in time" : error.message;
         say($("trouble"), `This view can't be read: ${reason}. The page tries again by itself.`);
     };
 
@@ -111,6 +112,14 @@ class Visit {
             else await this.look();
         }
         if (!this.signal.aborted) say($("trouble"), "");
+    }
+
+    /** The former view stays for a moment, so that a quick change does not flicker. */
+    async removeFormerView() {
+        await sleep(PAUSE_MS);
+        if (this.signal.aborted || $("view").ariaBusy !== "true") return;
+        update($("view"), remark("Asking this member\u2026"));
+        update($("below"), []);
     }
 
     /** Refresh now, or after the refresh that is in progress. */
@@ -160,6 +169,7 @@ function beginVisit(takesFocus) {
     say($("trouble"), "");
     $("view").ariaBusy = "true";
     if (document.hidden) visit.ending.abort();
+    if (takesFocus) visit.removeFormerView();
     visit.refresh();
     visit.refresh();   // the first look makes the member ask others, the second has their answers
 }
@@ -191,7 +201,7 @@ async function logIn() {
     } catch (error) {
         if (isRefusal(error, CODES.precondition)) changeUser("", "", false);   // it is off now
         else say($("refusal"), asSentence((isRefusal(error, CODES.unavailable)
-            ? "a login needs a quorum and a leader. It has failed: " : "") +
+            ? `a login needs a quorum and a leader. It has failed at ${clock(Date.now())}: ` : "") +
             /** @type {Error} */ (error).message));
     }
 }
@@ -236,6 +246,7 @@ function lockOut(refusal) {
         session.isLockedOut = true;
         Object.assign(cluster, {status: {}, members: [], events: [], store: undefined});
         forgetGroups();
+        say($("about"), "");
         $("main").hidden = false;
         $("tabs").hidden = true;
         changeUser("", "", true);
@@ -243,8 +254,9 @@ function lockOut(refusal) {
     $("login").hidden = refusal.code === CODES.denied;
 }
 
-/** When the member has stopped answering; "": it answers. */
+/** The time of the member's last answer, if it has stopped answering; "": it answers. */
 let lostSince = "";
+let answeredAt = Date.now();
 
 function showCluster() {
     if (lostSince !== "" || session.isLockedOut) return;
@@ -255,7 +267,7 @@ function showCluster() {
 
 /** @param {unknown} error */
 function showLoss(error) {
-    lostSince ||= clock(Date.now());
+    lostSince ||= clock(answeredAt);
     const lost = `This member has not answered since ${lostSince}.`;
     /* A browser does not reveal that TLS has refused its certificate, as after a revocation. */
     const mayBeRefused = error instanceof TypeError && (location.protocol === "https:" ||
@@ -283,6 +295,7 @@ async function runRound() {
             showLoss(error);
         }
     }
+    if (lostSince === "") answeredAt = Date.now();
     document.body.classList.toggle("stale", lostSince !== "");
 }
 

@@ -101,7 +101,7 @@ function explain({name, verdict, reason, remedy}) {
     switch (name) {
     case "no_majority":
         return ["bad", `No majority: this member reaches ${up.length} of ${voters.length} ` +
-            "voters, itself included. Locks can't be granted, and " +
+            "voters, itself included. Here locks can't be granted, and " +
             `${cluster.status.has_store ? "the store" : "groups"} can't be written. ` +
             asSentence(remedy)];
     case "restart_wait": case "restart_wait_unused": case "restart_wait_alone":
@@ -119,6 +119,17 @@ function explain({name, verdict, reason, remedy}) {
     }
 }
 
+/** A link between two other members is no condition of this one, but MAY STOP names it. */
+function explainLinks() {
+    const obstacle = cluster.members.map(member => member.stop_obstacle)
+        .find(one => one?.name === "link");
+    return obstacle && ["warn", `Working, but ${obstacle.reason}.`];
+}
+
+/** The views of the store read this member's own copy. */
+const ageOfCopy = () => cluster.store && !cluster.status.witness && cluster.status.not_ready
+    ? " The keys and durable locks below may be out of date." : "";
+
 /** The health summary as [CSS class, sentence]: the worst known problem, or that all is well. */
 function judge() {
     const {status, members} = cluster;
@@ -127,8 +138,11 @@ function judge() {
     const worst = conditions.find((/** @type {Json} */ one) => one.verdict === verdict);
     const isExplained = verdict !== "failing" || ["no_leader", "catching_up"].includes(worst?.name);
     const own = worst && explain((isExplained && healthCondition("no_copy")) || worst);
-    const problems = [own, explainRestartWaits(), explainGroups()].filter(Boolean);
-    if (problems.length > 0) return problems.find(([mood]) => mood === "bad") ?? problems[0];
+    const problems = [own, explainRestartWaits(), explainGroups(), explainLinks()].filter(Boolean);
+    if (problems.length > 0) {
+        const [mood, text] = problems.find(([mood]) => mood === "bad") ?? problems[0];
+        return [mood, text + ageOfCopy()];
+    }
     if (groupList.failure) return ["warn", groupList.failure];
     if (slowestRecent() >= SLOW_MS) {
         return ["warn", `Working, but a request took ${time(slowestRecent())} in the last ` +

@@ -56,7 +56,8 @@ const usersView = {
             section("users", "Users", table([["User", "name"], ["Roles"]], users.rows,
                 "There are none."), pager("users", fields, users.next, "users")),
             section("roles", "Roles", table([["Role", "name"], ["May"]], roles.rows,
-                "There are none."), pager("users", fields, roles.next, "roles"))], "halves"),
+                session.isRoot ? "There are none." : "You have none."),
+            pager("users", fields, roles.next, "roles"))], "halves"),
         remark(!session.user ? "Authentication is off: each client may read and write all keys."
             : session.isRoot ? "" : "Only a user with the role root sees other users and roles.")]);
     },
