@@ -142,9 +142,9 @@ static void see_progress(const struct tn__seen *seen, const struct tn__own_log *
     const struct tn_log_status *status = &own->status;
     struct tn__seen_log *log = &group->log;
     bool is_stored = status->stored + 1 >= own->newest.first_slot;
-    /* Only a leader reports what is stored. Between changes there may be none, even if this node
-     * knows of one: a free log may be idle, and a group may have halted. */
-    bool is_idle = tn__plan_changing(roster) == 0;
+    /* Only a leader reports what is stored. An idle free log has none, except during a change. Nor
+     * has a group that has halted, although this node may still know of one. */
+    bool is_idle = (status->leader == 0 || seen->stalled != 0) && tn__plan_changing(roster) == 0;
     tn_member_set sound = log->voters & ~tn__unsound(group) & ~roster->witnesses;
     log->is_open = true;
     log->is_in_force =

@@ -1211,6 +1211,7 @@ static void tell_may_stop_without_heartbeat(struct tn__seen *seen, const char *i
     for (; *informed != '\0'; informed++) {
         log.informed |= tn__member_bit((uint32_t)(*informed - 'a'));
     }
+    seen->stalled = seen->only_stalled = seen->unfit = tn__roster_members(roster);
     scene.groups[0] = tn__seen_group(seen, &all, &log, false);
     seen->groups_count = 1;
     tn__text_add(text, "may stop:");
