@@ -500,7 +500,9 @@ def a_busy_program_can_exit():
         program = holder(server, OPENSSL_FIRST=ERROR_TEXTS)
         program.must("busy", 4)
         expect_stop(program, "held=0 active=0")
-        program = holder(server)
+        # It exits with open watches, so their threads are not joined.
+        program = holder(server,
+                         TSAN_OPTIONS=os.getenv("TSAN_OPTIONS", "") + " report_thread_leaks=0")
         program.must("busy", 4)
         program.must("exit", 7)
         assert program.process.wait(PATIENCE) == 7
