@@ -4,7 +4,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -14,26 +13,25 @@
 /* Long enough for a restart wait and an election, after which the slots behind the replay run. */
 #define ARMED_NS (60 * TN_SECOND)
 
-struct mark_name {
-    char text[sizeof("00000000.executing")];
-};
+#define FILE_NAME "executing"
 
-static struct mark_name name_of(const struct tn_group *group)
+/* Each mark has a cache line of its own, because several appliers write them. */
+#define MARK_BYTES 64U
+
+static off_t offset_of(const struct tn_group *group)
 {
-    struct mark_name name;
-    snprintf(name.text, sizeof(name.text), "%08x.executing", group->id);
-    return name;
+    return (off_t)group->id * MARK_BYTES;
 }
 
-static int directory_of(const struct tn_group *group)
+static size_t offset_in_page(const struct tn_group *group)
 {
-    return (int)group->node->file_writer.node_file.directory;
+    return (size_t)(offset_of(group) % sysconf(_SC_PAGESIZE));
 }
 
 static void report_former_slot(const struct tn_group *group, int file)
 {
     uint64_t slot;
-    if (pread(file, &slot, sizeof(slot), 0) == (ssize_t)sizeof(slot) && slot != 0) {
+    if (pread(file, &slot, sizeof(slot), offset_of(group)) == (ssize_t)sizeof(slot) && slot != 0) {
         tn__node_log(group->node, TN_LEVEL_WARNING,
                      "group %u: the last run of this process ended while it executed log index "
                      "%llu. If each start names this index, its value crashes the program. See it "
@@ -43,12 +41,16 @@ static void report_former_slot(const struct tn_group *group, int file)
 }
 
 /* The write allocates the block, which a store could not report as failed. */
-static void *map_cleared(int file)
+static void *map_cleared(const struct tn_group *group, int file)
 {
     const uint64_t none = 0;
-    return write(file, &none, sizeof(none)) == (ssize_t)sizeof(none)
-               ? mmap(NULL, sizeof(none), PROT_READ | PROT_WRITE, MAP_SHARED, file, 0)
-               : MAP_FAILED;
+    size_t before = offset_in_page(group);
+    if (pwrite(file, &none, sizeof(none), offset_of(group)) != (ssize_t)sizeof(none)) {
+        return NULL;
+    }
+    uint8_t *page = mmap(NULL, before + sizeof(none), PROT_READ | PROT_WRITE, MAP_SHARED, file,
+                         offset_of(group) - (off_t)before);
+    return page != MAP_FAILED ? page + before : NULL;
 }
 
 void tn__execution_mark_open(struct tn_group *group)
@@ -56,20 +58,20 @@ void tn__execution_mark_open(struct tn_group *group)
     if (group->id >= TN_STORE_GROUP || group->is_witnessed) {
         return;
     }
-    void *memory = MAP_FAILED;
-    int file = openat(directory_of(group), name_of(group).text,
+    void *memory = NULL;
+    int file = openat((int)group->node->file_writer.node_file.directory, FILE_NAME,
                       O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
     if (file >= 0) {
         report_former_slot(group, file);
-        memory = map_cleared(file);
+        memory = map_cleared(group, file);
     }
-    if (memory != MAP_FAILED) {
+    if (memory != NULL) {
         group->mark.slot = group->executor->mark = memory;
     } else {
         tn__node_log(group->node, TN_LEVEL_INFO,
-                     "group %u: the file %s can't be used: %s. After a crash in execute(), the "
-                     "next start can't name the log index",
-                     group->id, name_of(group).text, strerror(errno));
+                     "group %u: the file " FILE_NAME " can't be used: %s. After a crash in "
+                     "execute(), the next start can't name the log index",
+                     group->id, strerror(errno));
     }
     if (file >= 0) {
         close(file);
@@ -100,7 +102,8 @@ void tn__execution_mark_clear(struct tn_group *group)
 void tn__execution_mark_close(struct tn_group *group)
 {
     if (group->mark.slot != NULL) {
-        munmap((void *)group->mark.slot, sizeof(uint64_t));
-        (void)unlinkat(directory_of(group), name_of(group).text, 0); /* else it stays, with 0 */
+        size_t before = offset_in_page(group);
+        tn__execution_mark_clear(group);
+        munmap((uint8_t *)group->mark.slot - before, before + sizeof(uint64_t));
     }
 }

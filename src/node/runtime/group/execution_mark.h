@@ -1,11 +1,10 @@
 /* The execution mark names the value at which execute() has crashed the process.
  *
- * It is a file of 8 bytes for each open group of a program, mapped into memory. The executor stores
- * the slot there before each execution, and the applier stores 0 after each run. The kernel keeps
- * the page when the process ends, so the next opening of the group finds the slot, and logs it.
+ * Each open group of a program has 8 bytes of one file, mapped into memory. The executor stores the
+ * slot there before each execution, and the applier stores 0 after each run. The kernel keeps the
+ * page when the process ends, so the next opening of the group finds the slot, and logs it.
  *
  *   open --> ARMED --a minute after the member has replayed its own log--> EXPIRED
- *   close: the file is deleted, in both states
  *
  * The mark expires because a store into a mapped file can block on a disk that hangs, or raise
  * SIGBUS on one that fails. A value that crashes a process later does so again after the next
@@ -18,7 +17,7 @@
 #include <tenure/group.h>
 
 struct tn__execution_mark {
-    _Atomic uint64_t *slot; /* the mapped file; NULL: the group has none */
+    _Atomic uint64_t *slot; /* in the mapped file; NULL: the group has none */
     tn_time until;          /* when it expires; 0: the group has not run yet */
 };
 
@@ -30,6 +29,7 @@ void tn__execution_mark_open(struct tn_group *group);
 void tn__execution_mark_expire(struct tn_group *group, tn_time now);
 void tn__execution_mark_clear(struct tn_group *group);
 
+/* Call it after the last execution, while the group still has its executor. */
 void tn__execution_mark_close(struct tn_group *group);
 
 #endif

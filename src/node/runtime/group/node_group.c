@@ -402,9 +402,9 @@ void tn__group_free(struct tn_group *group)
 {
     if (group->executor != NULL) {
         tn__executor_close(group->executor); /* what was committed while the group was closed */
+        tn__execution_mark_close(group);
         tn__executor_free(group->executor);
     }
-    tn__execution_mark_close(group);
     tn__callback_monitor_remove(group);
     tn__block_list_drop(&group->held);
     if (group->log_memory != NULL) {
