@@ -111,7 +111,12 @@ def late_answers():
         yield 0.1
         yield granted(valid_ms=50 if number == 1 else 60000)
 
-    fake = FakeServer(session)
+    def renew(_number):
+        """The client tries to renew the first grant if its check was answered without a wait."""
+        is_over = fake.count("/v1/acquire") == 1
+        return (409, {"error": "ending"}) if is_over else (200, {"valid_ms": 60000})
+
+    fake = FakeServer(session, renew)
     with tenure.Client(fake.endpoint).lock("x") as lock:
         suite.check("a_grant_that_came_too_late_is_not_used",
                     fake.count("/v1/acquire") == 2 and lock.held(), fake.calls)
