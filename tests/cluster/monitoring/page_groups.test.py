@@ -4,6 +4,7 @@
 With PICTURES=FOLDER in the environment, some views are saved there."""
 # needs: shard_member program_tenured
 # packages: browser
+# quiet
 # timeout: 300
 import json
 import os
