@@ -121,13 +121,15 @@ def leaders_on_the_dashboard(**members):
         metrics = ask(f"{members[name].url}/metrics")[1]
         return int(re.search(rf"(?m)^{query.split('{')[0]} (\d+)$", metrics)[1])
 
-    def agree():
-        return (led := led_by(busiest)) > 0 and f"{busiest} leads {led}\n" in window.text("#groups")
+    def agree(name):
+        """b has the lease of the group without a quorum, but is never ready in it."""
+        return f"{name} leads {led_by(name) + (name == 'b')}\n" in window.text("#groups")
 
-    busiest = max(members, key=led_by)  # another one may lead no group
-    window.open(members[busiest].url)
-    window.go("#groups")
-    check("and_the_dashboard_count_the_same_leaders", cluster.wait_for(agree))
+    for name, member in members.items():
+        window.open(member.url)
+        window.go("#groups")
+        check(f"and_the_dashboard_count_the_same_leaders_at_{name}",
+              cluster.wait_for(lambda: agree(name)))
 
 
 def conditions():
