@@ -1,4 +1,5 @@
 /* `spread_leaders` with real nodes: 15 groups on three members, under load all the time. */
+/* quiet */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
