@@ -13,6 +13,7 @@
 
 #include <tenure/changes.h>
 
+#include "node/runtime/group/node_groups.h"
 #include "node/runtime/node_internal.h"
 #include "support/await.h"
 #include "support/node_cluster.h"
@@ -82,10 +83,15 @@ static void on_read(void *name, const struct tn_read_result *result)
 
 static atomic_bool is_digest_endless;
 static atomic_bool is_digesting;
+static _Atomic(struct tn_group *) closing; /* its next execution at a lasts until it closes */
 
 static int execute(void *data, const struct tn_execution *execution)
 {
-    (void)data, (void)execution;
+    (void)execution;
+    const struct tn_group *group = data != NULL ? atomic_exchange(&closing, NULL) : NULL;
+    if (group != NULL) {
+        AWAIT(group->executor->stopped);
+    }
     return TN_EXECUTED;
 }
 
@@ -97,8 +103,10 @@ static void *pin(void *data, uint32_t group)
 
 static void unpin(void *data, void *pinned)
 {
-    (void)data, (void)pinned;
-    block_if_chosen("group 2: the callback unpin()");
+    (void)pinned;
+    if (data != NULL) {
+        block_if_chosen("group 2: the callback unpin()");
+    }
 }
 
 static int save(void *data, void *pinned, struct tn_checkpoint *to)
@@ -273,6 +281,11 @@ static void and_while_a_closing_group_unpins_its_machine(void **state)
     struct tn_group *group = open_with_callbacks(NULL);
     compare(group);
     AWAIT(is_digesting);
+    closing = group;
+    assert_int_equal(tn_group_propose(group, "", 0, &(struct tn_propose_options){.machine = 1},
+                                      NULL, NULL, NULL),
+                     TN_OK);
+    AWAIT(closing == NULL);
     check("group 2: the callback unpin()", close_group, group);
     is_digest_endless = false;
 }

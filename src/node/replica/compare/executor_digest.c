@@ -92,10 +92,10 @@ bool tn__executor_digest_step(struct tn__executor *executor)
         atomic_store(&digest->is_file_due, false);
         tn__executor_ask(executor);
     }
-    if (!atomic_load(&digest->is_computing)) {
-        return false;
+    if (!atomic_load(&digest->is_computing) || atomic_load(&executor->stopped)) {
+        return false; /* after a stop, the close unpins */
     }
-    if (atomic_load(&executor->stopped) || tn__executor_halted(executor) != TN_HALT_NONE) {
+    if (tn__executor_halted(executor) != TN_HALT_NONE) {
         tn__executor_cancel_digest(executor);
     } else {
         continue_digest(executor);
