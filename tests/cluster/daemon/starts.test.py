@@ -138,7 +138,9 @@ def test_founder_set_up_again():
                             f"127.0.0.1:{CLIENT['a']},127.0.0.1:{CLIENT['b']}"])
     suite.check("the_tool_asks_the_next_endpoint", status == 0 and "kept" in out, err)
     wait_for(lambda: ask("a", "/v3/kv/range", {"key": "a2V5"})[0] == 200)
-    suite.check("its_first_read_shows_that_it_votes", ask("a", "/readyz/vote")[0] == 200, log("a"))
+    # The check `vote` also covers the log of members, which changes its voters separately (G2).
+    status, text = ask("a", "/readyz/non_learner")
+    suite.check("its_first_read_shows_that_it_votes_in_the_store", status == 200, text + log("a"))
     suite.check("the_cluster_is_whole_again", wait_for(is_whole), log("a"))
 
 
