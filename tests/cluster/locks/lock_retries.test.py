@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """The requests by which `tenure lock` and Python keep and release a lock through one address, when
 members answer 503 or 404, slowly or not at all. The server is a script. one_address.test.py has
-real members."""
-import concurrent.futures
+real members.
+
+The script must answer in time, and a tool that starts or ends takes the processor from it. So the
+holders start one after another, and none starts or ends while a fault is judged."""
 import http.server
 import json
 import pathlib
@@ -121,6 +123,7 @@ class Tool:
 
     def release(self):
         self.process.terminate()
+        self.process.wait(cluster.PATIENCE)
 
 
 class KilledTool(Tool):
@@ -135,14 +138,17 @@ class Python:
         self.holds, self.release = self.lock.held, self.lock.release
 
 
-def keeps(kind, fault):
-    members = Members()
-    holder = kind(members)
-    fault(members)
+def check_keeping(faults):
+    """The holders share one wait, which outlasts their leases."""
+    trials = [(f"{kind.__name__} {name}", fault, members := Members(), kind(members))
+              for kind in (Tool, Python) for name, fault in faults.items()]
+    for _, fault, members, _ in trials:
+        fault(members)
     time.sleep(1.1 * LEASE_MS / 1000)
-    holds = holder.holds()
-    holder.release()
-    return holds and len(set(members.request_ids)) == 1, members.served
+    for name, _, members, holder in trials:
+        suite.check(name, holder.holds() and len(set(members.request_ids)) == 1, members.served)
+    for *_, holder in trials:
+        holder.release()
 
 
 def releases(kind, fault):
@@ -184,23 +190,17 @@ def adopts_after(renewal):
 
 def main():
     faults = {"503": Members.fail, "404": Members.move, "both": Members.move_and_fail}
-    checks = {"Tool opens_a_new_session": (opens_a_new_session,),
-              "Python renews a late grant before its use": (renews_a_late_grant_before_its_use,)}
-    checks |= {f"{kind.__name__} waits for slow answers": (keeps, kind, Members.slow_down)
-               for kind in (Tool, Python)}
-    checks |= {f"{kind.__name__} goes on after a timeout": (keeps, kind, Members.hang)
-               for kind in (Tool, Python)}
-    checks |= {f"Python asks for an adoption after {name}": (adopts_after, renewal)
-               for name, renewal in (("404", (404, {"error": "no_holding"})),
-                                     ("little time", (200, {"valid_ms": 0, "adoptable": True})))}
+    check_keeping({"waits for slow answers": Members.slow_down,
+                   "goes on after a timeout": Members.hang,
+                   **{f"keeps its lock after {name}": fault for name, fault in faults.items()}})
     for name, fault in faults.items():
-        checks |= {f"{kind.__name__} keeps its lock after {name}": (keeps, kind, fault)
-                   for kind in (Tool, Python)}
-        checks |= {f"{kind.__name__} releases its lock after {name}": (releases, kind, fault)
-                   for kind in (Tool, KilledTool, Python)}
-    with concurrent.futures.ThreadPoolExecutor(len(checks)) as pool:
-        for name, result in [(name, pool.submit(*call)) for name, call in checks.items()]:
-            suite.check(name, *result.result())
+        for kind in (Tool, KilledTool, Python):
+            suite.check(f"{kind.__name__} releases its lock after {name}", *releases(kind, fault))
+    suite.check("Tool opens a new session", *opens_a_new_session())
+    suite.check("Python renews a late grant before its use", *renews_a_late_grant_before_its_use())
+    for name, renewal in (("404", (404, {"error": "no_holding"})),
+                          ("little time", (200, {"valid_ms": 0, "adoptable": True}))):
+        suite.check(f"Python asks for an adoption after {name}", *adopts_after(renewal))
 
 
 cluster.play(main, suite, SCRATCH)
