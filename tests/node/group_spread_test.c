@@ -18,8 +18,11 @@
 
 #define PROGRAMS 4U /* the last one joins later */
 #define GROUPS 15U
-#define OPEN_CALLS_MAX 256U /* of one program */
 #define LEASE_NS ((TN_SLOW_BUILD ? 3 : 1) * TN_SECOND)
+/* Of one program. A call costs a millisecond under TSan. Behind hundreds of them a member answers
+ * too slowly to be given a lead (H3). */
+#define OPEN_CALLS_MAX (TN_SLOW_BUILD ? GROUPS : 256U)
+#define ROUND_MICROSECONDS (TN_SLOW_BUILD ? 100000 : 10000)
 
 /* The state machines of each group. */
 enum { PLAIN = 1, PREPARING };
@@ -85,11 +88,12 @@ static void call(struct program *program, struct tn_group *group, uint32_t numbe
 static void *work(void *data)
 {
     struct program *program = data;
-    for (uint32_t round = 0; !program->ends; round++) {
-        for (uint32_t id = 0; id < GROUPS && program->open_calls < OPEN_CALLS_MAX; id++) {
-            call(program, program->groups[id], round + id);
+    uint32_t number = 0;
+    while (!program->ends) {
+        for (uint32_t i = 0; i < GROUPS && program->open_calls < OPEN_CALLS_MAX; i++, number++) {
+            call(program, program->groups[number % GROUPS], number);
         }
-        usleep(10000);
+        usleep(ROUND_MICROSECONDS);
     }
     return NULL;
 }
