@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Python and the tool behind slow links. A transfer that moves outlasts its endpoint's share of the
 time, and a request of a lock does not."""
+# quiet
 import asyncio
 import contextlib
 import pathlib
