@@ -414,17 +414,20 @@ def faults(member, calls, fault, exchanges):
 
 
 def many_groups():
-    groups = range(1020)
+    """Under TSan, 1,020 idle groups use most of a core, and their backup takes minutes."""
+    count = 120 if cluster.is_built_with("TN_SANITIZE:STRING=thread") else 1020
+    groups = range(count)
     member, folder, data = alone(groups), new_path(), new_path()
     member.do("add", groups[::2])
-    expect("many_groups_are_saved", save(folder, member, more=["--timeout", "30s"]), 0, "1020")
+    expect("many_groups_are_saved", save(folder, member, more=["--timeout", "30s"]), 0, str(count))
     member.kill()
-    expect("and_restored", tool("restore", folder, "--data-dir", data), 0, "1020 groups")
+    expect("and_restored", tool("restore", folder, "--data-dir", data), 0, f"{count} groups")
     member = Member("a", data=data)
     member.do("open", groups)
-    equal("with_their_values", member.do("read", groups), [2, 1] * 510)
+    equal("with_their_values", member.do("read", groups), [2, 1] * (count // 2))
     member.kill()
-    expect("too_many_are_refused", tool("restore", folder, folder, "--data-dir", new_path()), 1,
+    copies = [folder] * (1024 // count + 1)
+    expect("too_many_are_refused", tool("restore", *copies, "--data-dir", new_path()), 1,
            "at most 1024")
 
 

@@ -127,13 +127,13 @@ def freeze(process):
     os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
 
-def counts_lines():
+def is_built_with(setting):
     cache = BUILD / "CMakeCache.txt"
-    return cache.exists() and "TN_COVERAGE:BOOL=ON" in cache.read_text()
+    return cache.exists() and setting in cache.read_text()
 
 
 def stop_all():
-    if counts_lines():  # a process that is killed does not write its counts
+    if is_built_with("TN_COVERAGE:BOOL=ON"):  # a process that is killed does not write its counts
         for process in started:
             process.terminate()
         wait_for(lambda: all(process.poll() is not None for process in started), 3)
