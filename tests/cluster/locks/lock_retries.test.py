@@ -115,11 +115,11 @@ class Tool:
     def __init__(self, members):
         self.process = cluster.start(
             [TENURE, "lock", "x", "--endpoints", members.endpoint, "--", "sh", "-c",
-             "echo; exec sleep 60"], stdout=subprocess.PIPE)
-        self.process.stdout.readline()
+             "echo $$; exec sleep 60"], stdout=subprocess.PIPE)
+        self.command = int(self.process.stdout.readline())
 
     def holds(self):
-        return self.process.poll() is None
+        return cluster.is_alive(self.command)  # the tool outlives it, to release the lock
 
     def release(self):
         self.process.terminate()
