@@ -14,6 +14,7 @@
 #include "common/os/clock.h"
 #include "common/os/entropy.h"
 #include "node/replica/durable/checkpoints.h"
+#include "paxos/disk/small_file.h"
 #include "server/api/v3/etcd_host.h"
 
 /* ---- The store ------------------------------------------------------------------------------- */
@@ -133,5 +134,6 @@ int tn__restore_write_store(const struct tn__node_file *file, void *kv)
     tn__checkpoint_close(to);
     tn__system_state_free(&state);
     bool has_auth = error == TN_OK && tn__kv_auth_version(kv) % 2 != 0;
-    return has_auth ? tn__etcd_store_mark(file->directory, TN_NODE_FILE_AUTH) : error;
+    return has_auth ? tn__small_file_write(&file->files, file->directory, TN_NODE_FILE_AUTH, "", 0)
+                    : error;
 }

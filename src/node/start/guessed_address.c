@@ -6,8 +6,8 @@
 #include <tenure/error.h>
 
 #include "common/base/text.h"
+#include "paxos/disk/small_file.h"
 
-#define GUESS_FILE_NEW TN_GUESS_FILE ".new"
 #define GUESS_FILE_BYTES_MAX ((size_t)2 * (TN_ADDRESS_BYTES_MAX + 1))
 
 /* Of a list of addresses, the cluster at first stores only the first one. */
@@ -71,24 +71,10 @@ int tn__guess_read(const struct tn__files *files, tn__file directory,
 int tn__guess_write(const struct tn__files *files, tn__file directory,
                     const struct tn__guessed_address *known)
 {
-    const struct tn__file_operations *operations = files->operations;
     char bytes[GUESS_FILE_BYTES_MAX + 1];
     struct tn__text text;
-    tn__file file;
     tn__text_init(&text, bytes, sizeof(bytes));
     tn__text_add(&text, "%s\n%s%s", known->last, known->replaces,
                  known->replaces[0] != '\0' ? "\n" : "");
-    int error = operations->open(files->context, directory, GUESS_FILE_NEW,
-                                 TN_FILE_WRITE | TN_FILE_CREATE, &file);
-    if (error != TN_OK) {
-        return error;
-    }
-    error = tn__file_write_all(files, file, 0, bytes, text.length);
-    error = error == TN_OK ? operations->truncate(files->context, file, text.length) : error;
-    error = error == TN_OK ? operations->sync(files->context, file) : error;
-    operations->close(files->context, file);
-    if (error == TN_OK) {
-        error = operations->rename(files->context, directory, GUESS_FILE_NEW, TN_GUESS_FILE);
-    }
-    return error == TN_OK ? operations->sync_directory(files->context, directory) : error;
+    return tn__small_file_write(files, directory, TN_GUESS_FILE, bytes, text.length);
 }

@@ -4,18 +4,11 @@
 #include <tenure/error.h>
 
 #include "common/base/text.h"
+#include "paxos/disk/small_file.h"
 
 int tn__differs_file_write(const struct tn__files *files, tn__file directory)
 {
-    tn__file file;
-    int error = files->operations->open(files->context, directory, TN_DIFFERS_FILE,
-                                        TN_FILE_WRITE | TN_FILE_CREATE, &file);
-    if (error != TN_OK) {
-        return error;
-    }
-    error = files->operations->sync(files->context, file);
-    files->operations->close(files->context, file);
-    return error == TN_OK ? files->operations->sync_directory(files->context, directory) : error;
+    return tn__small_file_write(files, directory, TN_DIFFERS_FILE, "", 0);
 }
 
 int tn__differs_file_find(const struct tn__files *files, tn__file directory)

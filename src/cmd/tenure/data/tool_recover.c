@@ -21,6 +21,7 @@
 #include "node/start/directory.h"
 #include "paxos/disk/differs_file.h"
 #include "paxos/disk/recovery_ceiling.h"
+#include "paxos/disk/small_file.h"
 
 /* ---- Showing and asking ---------------------------------------------------------------------- */
 
@@ -238,7 +239,7 @@ static int recover(struct tn__tool *tool, struct tn__node_file *file,
     if (status != TN_CMD_DONE) {
         return status;
     }
-    int error = tn__etcd_store_mark(file->directory, TN_NODE_FILE_RECOVERED);
+    int error = tn__small_file_write(&file->files, file->directory, TN_NODE_FILE_RECOVERED, "", 0);
     error = error == TN_OK ? tn__restore_alone(file, &(struct tn__restored){.ceiling = ceiling})
                            : error;
     tn__restore_give(file->directory, file->directory);

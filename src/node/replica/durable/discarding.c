@@ -62,7 +62,7 @@ int tn__discarding_begin(const struct tn__discarding *discarding,
         return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
     }
     /* G13.again. A mark that is there already may not be durable yet. */
-    error = tn__group_mark_renew(place, TN_GROUP_MARK_DISCARDING, discarding->id);
+    error = tn__group_mark_write(place, TN_GROUP_MARK_DISCARDING, discarding->id, 0);
     *must_run = error == TN_OK;
     *has_left = *has_left && !*must_run;
     return error;
@@ -126,7 +126,7 @@ int tn__discarding_end(const struct tn__discarding *discarding,
     if (!may_return) {
         return TN_OK;
     }
-    error = tn__group_mark_renew(place, TN_GROUP_MARK_DISCARDING, discarding->id);
+    error = tn__group_mark_write(place, TN_GROUP_MARK_DISCARDING, discarding->id, 0);
     return error == TN_OK ? tn__group_mark_remove(place, TN_GROUP_MARK_DISCARDING, discarding->id)
                           : error;
 }

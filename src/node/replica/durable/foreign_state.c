@@ -121,14 +121,10 @@ static int read_origin_mark(const struct tn__executor *executor, uint64_t *origi
     return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
 }
 
-/* The file is made anew, because the name of an earlier one may never have reached the disk. */
 static int write_origin_mark(const struct tn__executor *executor, uint64_t origin)
 {
     const struct tn__checkpoints_options *options = &executor->checkpoints.options;
-    int error = tn__group_mark_remove(&options->place, TN_GROUP_MARK_ORIGIN, options->key);
-    return error == TN_OK
-               ? tn__group_mark_write(&options->place, TN_GROUP_MARK_ORIGIN, options->key, origin)
-               : error;
+    return tn__group_mark_write(&options->place, TN_GROUP_MARK_ORIGIN, options->key, origin);
 }
 
 int tn__foreign_state_suspect(struct tn__executor *executor, uint32_t founded, bool is_new)
@@ -141,8 +137,8 @@ int tn__foreign_state_suspect(struct tn__executor *executor, uint32_t founded, b
         return error;
     }
     bool has_state = executor->covered_most != 0;
-    if (origin == verified) { /* it is rewritten only while a crash without it does no harm */
-        return is_new && !has_state ? write_origin_mark(executor, verified) : TN_OK;
+    if (origin == verified) { /* the mark of an interrupted first opening may not be durable yet */
+        return is_new ? write_origin_mark(executor, verified) : TN_OK;
     }
     bool was_unverified = origin != 0 && (origin & ORIGIN_VERIFIED) == 0;
     executor->options.is_unverified =

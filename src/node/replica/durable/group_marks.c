@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/bytes.h"
+#include "paxos/disk/small_file.h"
 
 struct group_mark_name {
     char text[TN_CHECKPOINT_NAME_BYTES];
@@ -25,7 +26,6 @@ static struct group_mark_name name_group_mark(enum tn__group_mark mark, uint32_t
                  : mark == TN_GROUP_MARK_ORIGIN     ? "origin"
                  : mark == TN_GROUP_MARK_ENDED      ? "ended"
                  : mark == TN_GROUP_MARK_DISCARDING ? "discarding"
-                 : mark == TN_GROUP_MARK_NEW        ? "new-mark"
                                                     : "refounded");
     }
     return name;
@@ -43,35 +43,10 @@ bool tn__group_mark_is_ended(const char *name, uint32_t *id)
 int tn__group_mark_write(const struct tn__checkpoint_place *place, enum tn__group_mark mark,
                          uint32_t key, uint64_t slot)
 {
-    const struct tn__files *files = &place->files;
     uint8_t bytes[8];
-    tn__file file;
-    int error =
-        files->operations->open(files->context, place->directory, name_group_mark(mark, key).text,
-                                TN_FILE_WRITE | TN_FILE_CREATE, &file);
-    if (error != TN_OK) {
-        return error;
-    }
     tn__put_u64(bytes, slot);
-    error = slot != 0 ? tn__file_write_all(files, file, 0, bytes, sizeof(bytes)) : TN_OK;
-    error = error == TN_OK ? files->operations->sync(files->context, file) : error;
-    files->operations->close(files->context, file);
-    return error == TN_OK ? files->operations->sync_directory(files->context, place->directory)
-                          : error;
-}
-
-int tn__group_mark_renew(const struct tn__checkpoint_place *place, enum tn__group_mark mark,
-                         uint32_t key)
-{
-    const struct tn__files *files = &place->files;
-    int error = tn__group_mark_write(place, TN_GROUP_MARK_NEW, key, 0);
-    if (error == TN_OK) {
-        error = files->operations->rename(files->context, place->directory,
-                                          name_group_mark(TN_GROUP_MARK_NEW, key).text,
-                                          name_group_mark(mark, key).text);
-    }
-    return error == TN_OK ? files->operations->sync_directory(files->context, place->directory)
-                          : error;
+    return tn__small_file_write(&place->files, place->directory, name_group_mark(mark, key).text,
+                                bytes, slot != 0 ? sizeof(bytes) : 0);
 }
 
 int tn__group_mark_read(const struct tn__checkpoint_place *place, enum tn__group_mark mark,

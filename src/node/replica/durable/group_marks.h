@@ -14,17 +14,11 @@ enum tn__group_mark {
     TN_GROUP_MARK_ENDED,     /* retirement.h; these two have other numbers, too */
     TN_GROUP_MARK_REFOUNDED,
     TN_GROUP_MARK_DISCARDING, /* discarding.h */
-    TN_GROUP_MARK_NEW,        /* of tn__group_mark_renew(); it is never read */
 };
 
-/* Make the mark durable. `slot` 0: the file is empty. */
+/* Make the mark durable, in place of a former one (small_file.h). `slot` 0: the file is empty. */
 [[nodiscard]] int tn__group_mark_write(const struct tn__checkpoint_place *place,
                                        enum tn__group_mark mark, uint32_t key, uint64_t slot);
-
-/* Make an empty mark durable, whatever a failed sync has left of an earlier creation or removal. An
- * existing mark stays, also after an error or a crash. */
-[[nodiscard]] int tn__group_mark_renew(const struct tn__checkpoint_place *place,
-                                       enum tn__group_mark mark, uint32_t key);
 
 /* TN_ERROR_NOT_FOUND: the group has no such mark. */
 [[nodiscard]] int tn__group_mark_read(const struct tn__checkpoint_place *place,

@@ -411,8 +411,7 @@ static int recall_all_losses(const struct tn__opening *opening)
 }
 
 /* N4, S1: the lost slots may have been ids and versions. The mark is durable before the log stores
- * the loss, after which no start finds the damage. It is made anew, because the name of an earlier
- * one may never have reached the disk. */
+ * the loss, after which no start finds the damage. */
 static int remember_loss(const struct tn__opening *opening)
 {
     const struct tn__checkpoint_place *place = &opening->executor.checkpoints.place;
@@ -427,8 +426,7 @@ static int remember_loss(const struct tn__opening *opening)
         return recall_loss(opening, key);
     }
     opening->recovery->has_accepted_loss = true;
-    int error = tn__group_mark_remove(place, TN_GROUP_MARK_LOSS, key);
-    return error == TN_OK ? tn__group_mark_write(place, TN_GROUP_MARK_LOSS, key, 0) : error;
+    return tn__group_mark_write(place, TN_GROUP_MARK_LOSS, key, 0);
 }
 
 /* In a cluster, other members may have the slots that a machine is ahead by. */
@@ -493,9 +491,7 @@ static int check_machines_follow_log(const struct tn__opening *opening,
         return TN_OK;
     }
     if (executor->covered_most <= committed) {
-        int error = tn__group_mark_remove(place, TN_GROUP_MARK_REPLAYED, key);
-        return error == TN_OK ? tn__group_mark_write(place, TN_GROUP_MARK_REPLAYED, key, kept)
-                              : error;
+        return tn__group_mark_write(place, TN_GROUP_MARK_REPLAYED, key, kept);
     }
     uint64_t replayed;
     int error = tn__group_mark_read(place, TN_GROUP_MARK_REPLAYED, key, &replayed);

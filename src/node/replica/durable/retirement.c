@@ -22,7 +22,7 @@ static uint64_t seal_refounded(uint64_t number)
     return number | (tn__crc32c(0, &number, sizeof(number)) & MARK_CHECKSUM_MASK);
 }
 
-/* A mark that a crash has torn counts as none. The next replay of the cluster log writes it. */
+/* A damaged mark counts as none. The next replay of the cluster log writes it. */
 static int read_refounded(const struct tn__checkpoint_place *place, enum tn__group_mark mark,
                           uint32_t id, struct tn__refounded *refounded)
 {
@@ -37,7 +37,7 @@ static int read_refounded(const struct tn__checkpoint_place *place, enum tn__gro
     return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
 }
 
-/* A mark that is there already is only synced, as the process that wrote it may have crashed. */
+/* A mark that is there already is written again, because it may not be durable yet. */
 static int raise_refounded(const struct tn__checkpoint_place *place, enum tn__group_mark mark,
                            struct tn__refounded refounded)
 {
@@ -49,8 +49,7 @@ static int raise_refounded(const struct tn__checkpoint_place *place, enum tn__gr
     if (error != TN_OK || found.key > refounded.key) {
         return error;
     }
-    bool is_there = memcmp(&found, &refounded, sizeof(found)) == 0;
-    return tn__group_mark_write(place, mark, refounded.key, is_there ? 0 : seal_refounded(number));
+    return tn__group_mark_write(place, mark, refounded.key, seal_refounded(number));
 }
 
 int tn__retirement_mark_end(const struct tn__checkpoint_place *place, uint32_t key)

@@ -60,9 +60,7 @@ static int mark_if_older(const struct tn__recovery_group *group, const struct tn
         return error;
     }
     tn_mark("survivor: a group is marked");
-    error = tn__group_mark_remove(place, TN_GROUP_MARK_RECOVERED, group->key);
-    return error == TN_OK ? tn__group_mark_write(place, TN_GROUP_MARK_RECOVERED, group->key, 0)
-                          : error;
+    return tn__group_mark_write(place, TN_GROUP_MARK_RECOVERED, group->key, 0);
 }
 
 /* W3: a log with no more than its founding does not show that a damaged checkpoint is a loss. The

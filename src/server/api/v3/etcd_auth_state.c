@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/node_os/file_posix.h"
+#include "paxos/disk/small_file.h"
 #include "server/api/port/api.h"
 #include "server/api/v3/etcd_host.h"
 
@@ -15,7 +16,8 @@ static bool update_marker(void *context)
     struct tn__etcd_store *store = context;
     int error = TN_OK;
     if (atomic_load(&store->auth.is_marked)) {
-        error = tn__etcd_store_mark(store->directory, TN_NODE_FILE_AUTH);
+        const struct tn__files files = tn__file_posix();
+        error = tn__small_file_write(&files, store->directory, TN_NODE_FILE_AUTH, "", 0);
     } else if (unlinkat(store->directory, TN_NODE_FILE_AUTH, 0) != 0 && errno != ENOENT) {
         error = tn__file_posix_error(errno);
     }

@@ -15,8 +15,9 @@
 #include "paxos/disk/ages_file.h"
 #include "paxos/disk/checkpoint.h"
 
-/* An empty marker file in the data directory. It makes the next opening of the store raise the
- * revision: see tn__etcd_store_mark(). */
+/* An empty marker file in a data directory from which `tenure recover` has made a one-member
+ * cluster. Its store may lack writes that clients have seen, so the next opening of the store
+ * raises the revision by TN_KV_RAISE. */
 #define RECOVERED TN_NODE_FILE_RECOVERED
 
 /* ---- Callbacks of the state machine ---------------------------------------------------------- */
@@ -323,17 +324,6 @@ struct tn__etcd_store *tn__etcd_store_new(struct tn__api *api)
     store->is_wanted = store->had_log;
     tn__auth_state_init(store);
     return store;
-}
-
-int tn__etcd_store_mark(tn__file directory, const char *name)
-{
-    int fd = openat((int)directory, name, O_WRONLY | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC,
-                    0600);
-    int error = fd >= 0 && fsync((int)directory) == 0 ? TN_OK : tn__file_posix_error(errno);
-    if (fd >= 0) {
-        close(fd);
-    }
-    return error;
 }
 
 void tn__etcd_store_start(struct tn__etcd_store *store)

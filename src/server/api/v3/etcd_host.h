@@ -109,11 +109,6 @@ void tn__etcd_store_stop(struct tn__etcd_store *store);
 /* Write the ages of leases and free the store, after the event loop has ended. NULL is allowed. */
 void tn__etcd_store_free(struct tn__etcd_store *store);
 
-/* Create an empty marker file in a data directory. TN_NODE_FILE_RECOVERED marks one from which
- * `tenure recover` makes a one-member cluster. Its store may lack writes that clients have seen, so
- * the next opening of the store raises the revision by TN_KV_RAISE. */
-[[nodiscard]] int tn__etcd_store_mark(tn__file directory, const char *name);
-
 /* Start opening the store's replicated log in the background, unless that is already requested. Any
  * thread may call this. */
 void tn__etcd_store_want(struct tn__etcd_store *store);
