@@ -162,8 +162,19 @@ def short_disk(members):
     resize(1 << 30)
 
 
+def failing_save(members):
+    members.ask("a", "save_as", "")
+    ends("a repair that is stuck at save() has the machine's reason",
+         members.tool("tenure groups recover 4 --members a,b --no-backup --yes"), 1,
+         "stuck at a: state machine 1 could not save its state: ", "the archive is offline")
+    ends("a change of that group names the repair", members.tool("tenure groups add 4 b"), 1,
+         "a recovery or a restore of it is not finished")
+    members.ask("a", "save_as", "1")
+
+
 def all_groups(members):
-    """Group 1 has no survivor. Group 2 gets a member whose program keeps it closed."""
+    """Group 1 has no survivor. Group 2 gets a member whose program keeps it closed. The repair of
+    group 4 is interrupted before."""
     recover = "tenure groups recover --all"
     ends("--all needs a group without a quorum", members.tool(f"{recover} --yes"), 1, "no group")
     ends("it takes no members", members.tool(f"{recover} --members a"), 2, "--members")
@@ -177,13 +188,14 @@ def all_groups(members):
     equal("its plan keeps the copies, on the members with the fewest",
           (status, [(one["group"], one["members"]) for one in cluster.last_object(out)["repair"]]),
           (1, [(2, "b,c"), (3, "a,b,c"), (4, "a,b")]))
+    failing_save(members)
     files = saved(members)
     outcome = members.tool(f"{recover} --within 10s", "yes\n")
     ends("it goes on past the groups that fail", outcome, 1, "group 1: nothing was changed",
          "group 2 has ended, and its repair is stuck at b", "groups are recovered",
          "in this folder.\n")
-    equal("after one question and a backup of each group",
-          (outcome[2].count("Type yes"), len(saved(members)) - len(files)), (1, 3))
+    equal("after one question and a backup of each group that had not ended",
+          (outcome[2].count("Type yes"), len(saved(members)) - len(files)), (1, 2))
     equal("the other groups have their states", [members.must("b", "read", one) for one in (3, 4)],
           [{"early": 1}] * 2)
     assert members.tool("tenure groups dissolve 1 --yes")[0] == 0

@@ -29,6 +29,8 @@ class Counts:
         return str(self.counts[word])
 
     def save(self):
+        if not self.format:
+            raise OSError("the archive is offline")
         return self.format + PADDING + json.dumps(self.counts).encode()
 
     def load(self, saved):

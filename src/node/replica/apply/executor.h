@@ -260,7 +260,8 @@ struct tn__executor_first_state {
     _Atomic uint32_t job; /* enum tn__transfer_job */
     int error;            /* DONE. TN_ERROR_BUSY: the executor was not at rest at `slot` */
     uint64_t slot;
-    struct tn__first_state state; /* the executor frees its prefix */
+    struct tn__first_state state;       /* the executor frees its prefix */
+    char failure[TN_WHY_BYTES_MAX + 1]; /* which machine has caused `error`, and why; or "" */
 };
 
 /* What each commit and each execution reads stands together, at the beginning (sweep.h). */

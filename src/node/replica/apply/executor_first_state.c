@@ -4,6 +4,8 @@
  *   FREE --the loop fills in the job--> GIVEN --the executor--> DONE --the loop--> FREE */
 #include "node/replica/apply/executor.h"
 
+#include <string.h>
+
 #include "common/base/numbers.h"
 
 struct export_reader {
@@ -92,6 +94,7 @@ void tn__executor_store_first_state(struct tn__executor *executor)
     struct tn__executor_first_state *first = &executor->first;
     first->error = tn__executor_export_first_state(
         executor, first->slot, &executor->checkpoints.options.place, &first->state);
+    memcpy(first->failure, executor->files.failure, sizeof(first->failure));
     tn__executor_free_prefix(executor);
     atomic_store(&first->job, TN_TRANSFER_DONE);
 }

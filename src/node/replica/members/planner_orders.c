@@ -1,5 +1,6 @@
 /* See planner_orders.h. */
 #include "node/replica/members/planner_orders.h"
+#include "node/replica/members/refounding.h"
 
 #include <string.h>
 
@@ -473,6 +474,9 @@ struct tn__order_verdict tn__plan_group_order(const struct tn__seen *seen,
     proposal->roster = *seen->roster;
     if (order->kind == TN_ORDER_DISSOLVE_GROUP && group->placement.awaits_refounding != 0) {
         return dissolve_group(seen, group, false, proposal); /* G12.held */
+    }
+    if (group->placement.awaits_refounding != 0) {
+        order->hindrance = TN_HINDRANCE_AWAITED;
     }
     if (group->placement.members == 0) {
         return tn__order_verdict_of(order->kind == TN_ORDER_DISSOLVE_GROUP ? TN_OK

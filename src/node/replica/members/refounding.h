@@ -89,7 +89,7 @@ enum tn__refounding_hindrance {
     TN_HINDRANCE_NOT_STORED,  /* the source lacks the backup */
     TN_HINDRANCE_NOT_GONE,    /* G12.free */
     TN_HINDRANCE_REMOVED,     /* G12.free: a member can no longer confirm, or be named as gone */
-    TN_HINDRANCE_AWAITED,     /* G12.held, for a founding without a state */
+    TN_HINDRANCE_AWAITED,     /* G12.held, for a change, or a founding without a state */
     TN_HINDRANCE_UNCONFIRMED, /* G12.over */
     TN_HINDRANCE_STORING,
     TN_HINDRANCE_NO_EPOCH, /* G12.slots */

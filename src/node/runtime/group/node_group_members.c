@@ -213,13 +213,32 @@ static const char *group_refusal(enum tn__order_kind kind, int error)
     }
 }
 
+/* Why a state machine has failed to save the first state of a recovery; "" if none has. */
+static const char *find_failed_save(const struct tn_node *node,
+                                    const struct tn__members_order *order, int error)
+{
+    const struct tn__replica_group *group = order->hindrance == TN_HINDRANCE_STORING
+                                                ? tn__replica_here(node->replica, order->key)
+                                                : nullptr;
+    if (group == nullptr || group->executor == nullptr) {
+        return "";
+    }
+    const struct tn__executor_first_state *first = &group->executor->first;
+    bool is_cause = atomic_load(&first->job) == TN_TRANSFER_FREE && first->error == error;
+    return is_cause ? first->failure : "";
+}
+
 void tn__node_group_refusal(const struct tn_node *node, const struct tn__members_order *order,
                             int error, struct tn__text *why)
 {
     const struct tn__roster *roster = &node->config.roster;
     tn__text_add(why, "group %u: ", order->group);
-    if (order->hindrance != TN_HINDRANCE_NONE &&
-        (error == TN_ERROR_CONFLICT || error == TN_ERROR_TIMEOUT)) {
+    const char *failure = find_failed_save(node, order, error);
+    if (failure[0] != '\0') {
+        tn__text_add(why, "%s", failure);
+    } else if (order->hindrance == TN_HINDRANCE_AWAITED ||
+               (order->hindrance != TN_HINDRANCE_NONE &&
+                (error == TN_ERROR_CONFLICT || error == TN_ERROR_TIMEOUT))) {
         tn__node_add_hindrance(node, order, why);
     } else if (error != TN_ERROR_NOT_FOUND || (!add_unknown(roster, order->added, false, why) &&
                                                !add_unknown(roster, order->removed, true, why))) {

@@ -207,7 +207,7 @@ static void world_export_failed(void *context, uint32_t key, int error)
     tn__node_log(
         context, TN_LEVEL_ERROR,
         "%s: another member needs the files of a state machine, and they can't be sent: %s. "
-        "Check what pin_files() adds and returns",
+        "Check what pin_files() adds, and whether pin_files() or save() returns an error",
         tn__group_name(key & TN_GROUP_ID_MAX).text, tn__files_explain(error));
 }
 
