@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "common/base/base64_vector.h"
+
 static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 /* What a character stands for. -1: nothing. */
@@ -37,13 +39,10 @@ static inline void put_four(char *text, uint64_t bits)
 
 char *tn__base64_encode(const uint8_t *bytes, size_t count, char *text)
 {
-    for (; count >= 8; count -= 6, bytes += 6, text += 8) {
-        uint64_t bits;
-        memcpy(&bits, bytes, sizeof(bits)); /* two more than are used: one load */
-        bits = __builtin_bswap64(bits);
-        put_four(text, bits >> 40);
-        put_four(text + 4, bits >> 16);
-    }
+    size_t units = tn__base64_encode_units(bytes, count, text);
+    bytes += 3 * units;
+    count -= 3 * units;
+    text += 4 * units;
     for (; count >= 3; count -= 3, bytes += 3, text += 4) {
         put_four(text, (uint32_t)bytes[0] << 16 | (uint32_t)bytes[1] << 8 | bytes[2]);
     }
@@ -72,13 +71,10 @@ bool tn__base64_decode(const char *text, size_t length, uint8_t *bytes, size_t *
         length -= text[length - 2] == '=' ? 2 : 1;
     }
     uint32_t faults = length % 4 == 1;
-    uint8_t *at = bytes;
-    for (; length >= 12; length -= 8, text += 8, at += 6) {
-        uint64_t first = take_four(text, &faults);
-        uint64_t second = take_four(text + 4, &faults);
-        uint64_t bits = __builtin_bswap64(first << 40 | second << 16);
-        memcpy(at, &bits, sizeof(bits)); /* two more than are used: one store */
-    }
+    size_t units = tn__base64_decode_units(text, length, bytes);
+    uint8_t *at = bytes + 3 * units;
+    text += 4 * units;
+    length -= 4 * units;
     for (; length >= 4; length -= 4, text += 4, at += 3) {
         uint32_t bits = take_four(text, &faults);
         at[0] = (uint8_t)(bits >> 16);

@@ -5,6 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/base64.h"
@@ -95,6 +96,51 @@ static void bytes_of_all_lengths_come_back(void **state)
     }
 }
 
+/* A piece of one unit is too short for a vector, so the plain code converts it. */
+static bool decode_plainly(const char *text, size_t units, uint8_t *bytes)
+{
+    bool is_valid = true;
+    for (size_t i = 0; i < units; i++) {
+        size_t count;
+        is_valid = tn__base64_decode(text + 4 * i, 4, bytes + 3 * i, &count) && count == 3 && is_valid;
+    }
+    return is_valid;
+}
+
+/* Each buffer has its exact size, so a sanitizer finds a vector that passes its end. */
+static void long_texts_are_converted_as_by_the_plain_code_also_if_damaged(void **)
+{
+    uint64_t random = 11;
+    uint32_t refused = 0;
+    for (uint32_t round = 0; round < 20000; round++) {
+        size_t units = 1 + tn__random_below(&random, 70);
+        uint8_t *bytes = malloc(3 * units);
+        char *text = malloc(4 * units);
+        char plain[4];
+        uint8_t expected[3 * 70];
+        for (size_t i = 0; i < 3 * units; i++) {
+            bytes[i] = (uint8_t)tn__random_next(&random);
+        }
+        assert_ptr_equal(tn__base64_encode(bytes, 3 * units, text), text + 4 * units);
+        for (size_t i = 0; i < units; i++) {
+            tn__base64_encode(bytes + 3 * i, 3, plain);
+            assert_memory_equal(text + 4 * i, plain, 4);
+        }
+        if (round % 3 != 0) { /* the last character stays, because it may be padding */
+            text[tn__random_below(&random, 4 * units - 1)] = (char)tn__random_next(&random);
+        }
+        bool is_valid = decode_plainly(text, units, expected);
+        uint8_t *to = round % 2 == 0 ? bytes : (uint8_t *)text;
+        size_t count;
+        assert_int_equal(tn__base64_decode(text, 4 * units, to, &count), is_valid);
+        assert_true(!is_valid || (count == 3 * units && memcmp(to, expected, count) == 0));
+        refused += is_valid ? 0 : 1;
+        free(text);
+        free(bytes);
+    }
+    assert_in_range(refused, 5000, 15000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -103,6 +149,7 @@ int main(void)
         cmocka_unit_test(other_texts_are_refused),
         cmocka_unit_test(each_byte_is_judged_at_each_position),
         cmocka_unit_test(bytes_of_all_lengths_come_back),
+        cmocka_unit_test(long_texts_are_converted_as_by_the_plain_code_also_if_damaged),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
