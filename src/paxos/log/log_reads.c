@@ -247,6 +247,9 @@ void tn__log_reads_configuration(struct tn_log *log)
     const struct tn_log_configuration *newest =
         &log->configurations.list[log->configurations.count - 1];
     tn_assert(log->configurations.count >= 1);
+    if (reads->phase == TN__LOG_ROUND_ASKING && reads->required[0] == TN_LOG_UNFOUNDED) {
+        tn__log_reads_again(log); /* G5: the round began when no voter was known */
+    }
     if (reads->phase == TN__LOG_ROUND_NONE || newest->version <= reads->version) {
         return;
     }

@@ -56,6 +56,19 @@ static void G5_a_group_has_no_members_until_slot_1_names_them_with_the_window_an
     cluster_free(cluster);
 }
 
+static void G5_a_read_from_before_the_founding_waits_for_no_timer(void **)
+{
+    struct log_cluster *cluster = cluster_new(
+        3, &(struct tn_log_options){.window_slots = 16, .unfounded = 1, .resend_ns = TN_SECOND});
+    uint64_t number = cluster_read(cluster, 0);
+    for (uint32_t node = 0; node < 3; node++) {
+        found(cluster, node, settings(1, 16, TN_LOG_MODE_FREE));
+    }
+    cluster_pass(cluster, TN_SECOND / 2);
+    assert_int_equal(cluster->nodes[0].reads[number].done, 1);
+    cluster_free(cluster);
+}
+
 static void G7_a_record_is_in_slot_1_or_of_version_0_and_has_a_valid_window_and_mode(void **)
 {
     const struct {
@@ -151,6 +164,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(
             G5_a_group_has_no_members_until_slot_1_names_them_with_the_window_and_the_mode),
+        cmocka_unit_test(G5_a_read_from_before_the_founding_waits_for_no_timer),
         cmocka_unit_test(G7_a_record_is_in_slot_1_or_of_version_0_and_has_a_valid_window_and_mode),
         cmocka_unit_test(G7_only_the_first_record_counts_and_a_free_group_keeps_the_last_token),
         cmocka_unit_test(
