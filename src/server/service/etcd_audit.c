@@ -405,12 +405,13 @@ void tn__etcd_audit_command(struct tn__etcd_call *call, enum tn__etcd_error erro
     if (error == TN_ETCD_ERROR_PERMISSION_DENIED && tn__etcd_is_revoked(call)) {
         call->denial = TN_ACCESS_REVOKED; /* the revocation was before the command in the log */
     }
-    bool is_for_lock =
-        call->command == TN_KV_LEASE_GRANT && call->route->serve != tn__etcd_lease_grant;
+    bool is_first_step =
+        call->command == TN_KV_TAKE ||
+        (call->command == TN_KV_LEASE_GRANT && call->route->serve != tn__etcd_lease_grant);
     if (error != TN_ETCD_ERROR_NONE) {
         audit_failure(&record, call, tn__etcd_error_code(error), error);
-    } else if (is_for_lock && tn__etcd_is_open(call)) {
-        return; /* the command that puts the lock's key follows */
+    } else if (is_first_step && tn__etcd_is_open(call)) {
+        return; /* the put of the lock's key, or the removal of the member, follows */
     } else if (call->route->serve == tn__etcd_proclaim && record.count == 0) {
         audit_failure(&record, call, TN_ETCD_ELECTION_CODE, TN_ETCD_ERROR_NOT_LEADER);
     } else if (has_earlier_result(call)) {

@@ -477,13 +477,45 @@ static void answer_unreserved(struct tn__etcd_call *call, void *)
 
 static const struct tn__etcd_family unreserve_family = {.take_response = answer_unreserved};
 
+/* Has the member joined at a reservation that does not have its id yet? Then order->seat becomes
+ * that reservation, with the id. */
+static bool find_untaken_seat(struct tn__etcd_call *call, struct order *order)
+{
+    const struct tn__roster *roster = tn__etcd_view(call->service).roster;
+    tn_node_id member = order->change.order.member;
+    struct tn__kv_reservation seats[TN_MEMBERS_MAX];
+    struct tn__span address = {};
+    tn__etcd_lock(call->service);
+    uint32_t count = tn__kv_reserved(call->service->kv, seats);
+    for (uint32_t i = 0; i < count; i++) {
+        if (seats[i].member == 0 && tn__etcd_seat_holder(&seats[i], roster) == member) {
+            address = tn__etcd_join(call, "", (const char *)seats[i].address.at);
+        }
+    }
+    tn__etcd_unlock(call->service);
+    order->seat = (struct tn__kv_reservation){.address = address, .member = member};
+    return address.at != nullptr;
+}
+
+static void remove_after_take(struct tn__etcd_call *call, void *)
+{
+    begin_order(call, call->detail, TN_ORDER_REMOVE);
+}
+
+/* The keeper records a newcomer's id in its reservation only at its next pass. Without that id, the
+ * reservation would wait for a member again after the removal. So the removal records the id first.
+ * A store without a leader cannot do that, and must not prevent a removal. */
 void tn__etcd_member_remove(struct tn__etcd_call *call)
 {
+    static const struct tn__etcd_family take_family = {.take_response = remove_after_take};
     const struct tn__etcd_member_id_request *request = call->request;
     struct order *order = find_member(call, request->id);
     if (order != NULL && order->place < 0) {
         call->family = &unreserve_family;
         tn__etcd_run(call, TN_KV_UNRESERVE, &order->seat);
+    } else if (order != NULL && tn__etcd_is_led(call->service) && find_untaken_seat(call, order)) {
+        call->family = &take_family;
+        tn__etcd_run(call, TN_KV_TAKE, &order->seat);
     } else if (order != NULL) {
         begin_order(call, order, TN_ORDER_REMOVE);
     }
