@@ -1,4 +1,14 @@
-/* Endpoints, idle connections and faults: see pool.h. */
+/* Endpoints, idle connections and faults: see pool.h.
+ *
+ * The calls open and close the connections. If the client's loop did that, each program with only
+ * blocking calls would need the loop's thread. The price is that an unused client keeps its idle
+ * sockets.
+ *
+ * A call or a lock keeps a borrowed connection until it ends. So a probe and its request reach the
+ * same member behind a load balancer, and a renewal needs no handshake when time is short. After a
+ * fault, the idle connections to that address are closed, or each retry could meet the same frozen
+ * member. A request that has spent half of its time in the client's own queue does not make the
+ * endpoint count as silent. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,4 +1,10 @@
-/* See write_guard.h. */
+/* See write_guard.h.
+ *
+ * The client does not check the lock's deadline in addition. The program could pause just after
+ * such a check, and the check would refuse a holder's last write during its margin.
+ *
+ * `tenure lock` does not put a durable lock's lease into TENURE_LOCK_LEASE for use with a put,
+ * because a nested durable lock of the same name revokes the lease that it finds there. */
 #include "client/keys/write_guard.h"
 
 #include <string.h>

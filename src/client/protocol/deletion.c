@@ -1,4 +1,9 @@
-/* See deletion.h. */
+/* See deletion.h.
+ *
+ * Comparisons in an ordinary transaction cannot replace the check. They need the right to read, and
+ * fail as long as a prefix with leases gets new keys. Nor does the client simply try the route: a
+ * refusal would say nothing about an earlier copy without an answer, and the write would end as
+ * unknown. */
 #include "client/protocol/deletion.h"
 
 #include "common/locks/durable_queue.h"

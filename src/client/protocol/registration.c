@@ -1,4 +1,8 @@
-/* See registration.h. */
+/* See registration.h.
+ *
+ * A registration is not a lock with a key, because a lock's holder must stop when it cannot renew,
+ * and an outage of the cluster would then end each service. It does not watch its key either. A
+ * watch would repair the key sooner, but reads would still be needed to notice a restore. */
 #include "client/protocol/registration.h"
 
 #include "client/protocol/renewal_grid.h"

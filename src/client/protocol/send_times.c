@@ -1,4 +1,12 @@
-/* See send_times.h. */
+/* See send_times.h.
+ *
+ * A write must not become unknown if a plain one would take half of the time limit. So:
+ *   - After an opening without an answer, the write goes on plainly at the next endpoint. Further
+ *     openings could use up all shares.
+ *   - A call that has only one round still makes further ones while its write is in doubt, and one
+ *     more after an opening without an answer. The other endpoints may be down.
+ *   - With several endpoints, a probe in doubt gets at most three quarters of the remaining time.
+ *     So the client can return from a frozen last endpoint. */
 #include "client/protocol/send_times.h"
 
 #include "client/protocol/repetition.h"

@@ -1,5 +1,10 @@
 /* See json_load.h. A recursive descent: each function that fails returns NULL or false, and
- * leaves `at` near the fault. */
+ * leaves `at` near the fault.
+ *
+ * No library fits. Jansson's parser is slow for long strings and rounds large numbers, and a fast
+ * path before it would need a second lexer. Debian 12 lacks yyjson. simdjson would make a C library
+ * depend on C++. cJSON keeps numbers as doubles. json-c would be a second library of values, and is
+ * slower for long strings. */
 #include "common/json/json_load.h"
 
 #include <stdio.h>

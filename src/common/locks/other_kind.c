@@ -1,4 +1,20 @@
-/* The check for the other kind of lock: see other_kind.h. */
+/* The check for the other kind of lock: see other_kind.h.
+ *
+ * Safety needs only that the check begins after the grant. So a member could make the check before
+ * it answers the acquire, which is not built. These other shortcuts are wrong:
+ *   - A client uses its lock when the check gets no answer. One paused member would then let a
+ *     writer start while a reader still works.
+ *   - A member assumes that the store is unused until another member announces it. The member may
+ *     be cut off, or may reach only a witness.
+ *   - A durable client always checks by taking the plain lock. The checks of readers would wait for
+ *     each other, and a crash during a check would block the name for a lease time.
+ *   - A query detects a new lease by comparing an acceptor's promises in two rounds. For a name
+ *     that is not in memory, the promise is the floor (F2), which rises all the time at a busy
+ *     member.
+ *   - A durable lock that is nested in a plain lock uses the key of the outer lock. Two nested
+ *     writers would not exclude each other.
+ *   - A plain lock that is nested in a shared lock waits for the other readers. Two readers that
+ *     both do so would deadlock. */
 #include "common/locks/other_kind.h"
 
 #include "common/base/numbers.h"

@@ -1,4 +1,8 @@
-/* The rule of spread.h. */
+/* The rule of spread.h.
+ *
+ * The members do not count how many groups each of them leads, because they would act on different
+ * counts. Nor does the preferred voter ask with a better priority: the program may use all 16
+ * priorities, and a member without the option would outrank the others. */
 #include "node/replica/spread.h"
 
 #include <string.h>

@@ -1,4 +1,9 @@
-/* See node_start.h. */
+/* See node_start.h.
+ *
+ * The wait for admission reads the program's `stop_flag`, because a signal handler has no node to
+ * stop yet. tn_node_open() does not return the node's pointer earlier, because other threads may
+ * take that as the sign that they can use the node. Nor does tn_node_stop(NULL) end each opening,
+ * because one part of a program would then cancel another part's node. */
 #define _GNU_SOURCE
 #include "node/runtime/node_start.h"
 

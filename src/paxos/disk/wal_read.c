@@ -11,7 +11,11 @@
  *
  * A few readers are kept, each with an open segment. A thread takes one without waiting, by an
  * atomic flag. If the wanted segment is open nowhere, any free reader is turned to it. If none is
- * free, a new one lives for this read. */
+ * free, a new one lives for this read.
+ *
+ * With large direct reads, each group would read the whole log. With small ones, each record would
+ * wait for the disk. A start evicts the log from the cache instead of scanning it by direct I/O,
+ * because the replay would fetch the same bytes again, and some file systems have no direct I/O. */
 #include "paxos/disk/wal_internal.h"
 
 #include <string.h>

@@ -1,4 +1,18 @@
-/* Files of the log: the one being written, the one being made, the ones that go away. */
+/* Files of the log: the one being written, the one being made, the ones that go away.
+ *
+ * A log that has no file to reuse must write zeros. Under steady load, a few percent of a single
+ * proposer's values then wait for them. No other way to write them is better:
+ *   - Writing them when a file is freed writes just as many bytes.
+ *   - Without a sync of their own, through the page cache, or on another thread, they still make
+ *     the log wait for the disk.
+ *   - Smaller pieces lower the 99th percentile of the latency, but raise the median. With larger
+ *     pieces, fewer values wait, but each of them waits longer.
+ *   - If the file system only marks the space as zeros, the first write to each block still changes
+ *     metadata.
+ *
+ * The number of files for reuse is not fixed, because the need depends on the groups and their
+ * states. A process reuses only its own files: those of an earlier one may have had a write
+ * error. */
 #include "paxos/disk/wal_internal.h"
 
 #include <string.h>

@@ -1,4 +1,19 @@
-/* The rules of tags and adoption: see lease_adoption.h. */
+/* The rules of tags and adoption: see lease_adoption.h.
+ *
+ * A lock is not copied to a second member in advance. That would cost messages for each lock, and
+ * the second member could not tell a crash from a partition.
+ *
+ * Only the client's request may replace a lease that has the same tag. If each renewal could, the
+ * former owner would take the lease back, and might release it while the client uses time that the
+ * adopter has granted. The adopter cannot assume that the client has one lease time left (H13),
+ * because no member knows the longest lease time while the operator changes it.
+ *
+ * A majority without the tag is asked twice before the lock counts as ended. In one round, an
+ * acceptor may answer just before it gets the lease, and another just after its copy has run out.
+ *
+ * An acceptor that has missed the end of a lock keeps the tag until the lease runs out. A late
+ * adoption can then still win a free name. That is as safe as a new lock, and has a larger
+ * token. */
 #include "paxos/lease/lease_adoption.h"
 
 #include "common/base/assert.h"

@@ -1,4 +1,13 @@
-/* See lease_stretch.h. */
+/* See lease_stretch.h.
+ *
+ * An acceptor's write of the longer restart wait may fail or hang, and the leader then continues
+ * the same attempt with the usual time (Q7). The simpler ways do not work:
+ *   - It cannot stretch only while all disks report quick writes, because an idle disk that hangs
+ *     reports nothing.
+ *   - It cannot return to the usual time after a timeout. Late answers are the reason for the
+ *     stretch, so no stretch would ever begin.
+ *   - It cannot start a new attempt, because the votes that it has won would block that one
+ *     (P2). */
 #include "paxos/lease/lease_stretch.h"
 
 #include "common/base/numbers.h"

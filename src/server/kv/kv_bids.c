@@ -1,4 +1,8 @@
-/* See kv_bids.h. */
+/* See kv_bids.h.
+ *
+ * The tree of keys cannot find a waiter's predecessor quickly, because a queue's keys are not
+ * sorted by age. Nor can the store find all locks through the keys of leases, because Kubernetes
+ * gives a lease to each of its events. */
 #include "server/kv/kv_bids.h"
 
 #include <string.h>

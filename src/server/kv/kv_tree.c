@@ -3,7 +3,11 @@
  * Hints. In a large tree, each item that a search compares is a miss of the cache. So a node has
  * four bytes of each item's place: those behind the bytes that all its items share. A search reads
  * the first item, for the shared bytes, and others only if their hint equals that of the place. The
- * bytes of a place are the eight of its number, the highest first, and then its own. */
+ * bytes of a place are the eight of its number, the highest first, and then its own.
+ *
+ * A range answers with the number of all its keys, also if it returns one page of them. Marks make
+ * that count fast at an older revision. If the newest count were corrected by the later changes
+ * instead, each page of a long list would pay for all writes since its revision. */
 #include "server/kv/kv_tree.h"
 
 #include <string.h>

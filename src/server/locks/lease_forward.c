@@ -1,4 +1,16 @@
-/* The operations that this member has passed on to others: see lease_forward.h. */
+/* The operations that this member has passed on to others: see lease_forward.h.
+ *
+ * A client may repeat its acquire at a second member, and then waits at both (C15). The second
+ * member does not cancel the first wait, because a late copy of that cancellation could hit a newer
+ * request of the client. Nor does a member ask the others before each grant: a repeated request
+ * looks like a first one, so every grant would wait for that answer.
+ *
+ * A member that stops announces the end of its run after it has moved its locks, so that the others
+ * answer 404 for the old ids (C13). Only that answer makes a client repeat its acquire, which
+ * returns the new id. After a 503 it would renew the old id until its lock had expired.
+ *
+ * An operator's request is passed on only with "forward": true. The protocol does not need that
+ * field, but the API promises the error not_owner without it. */
 #include "server/locks/lease_forward.h"
 
 #include "common/base/assert.h"

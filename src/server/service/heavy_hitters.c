@@ -1,4 +1,7 @@
-/* See heavy_hitters.h. */
+/* See heavy_hitters.h.
+ *
+ * Clients choose the names. So a counter or a metric's label for each name would let a client fill
+ * the member's memory, or Prometheus. */
 #include "server/service/heavy_hitters.h"
 
 #define XXH_INLINE_ALL

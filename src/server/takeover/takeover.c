@@ -1,4 +1,7 @@
-/* See takeover.h. */
+/* See takeover.h.
+ *
+ * No voter sends etcd's database file to the others. That would need a further protocol, and an
+ * empty member can already copy the store from another member. */
 #include "server/takeover/takeover.h"
 
 #include <stdio.h>

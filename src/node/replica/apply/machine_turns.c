@@ -1,4 +1,7 @@
-/* See machine_turns.h. */
+/* See machine_turns.h.
+ *
+ * A random wait after a conflict would slow down only the losers. Nor can the leader prepare all
+ * values, because prepare_value() must run at the proposing member, and return its error there. */
 #include "node/replica/apply/machine_turns.h"
 
 #include <string.h>

@@ -1,4 +1,8 @@
-/* See member_ids.h. */
+/* See member_ids.h.
+ *
+ * Two designs need no table, but do less. Binding each value to the leader's version covers neither
+ * a failed connection nor a group without a leader lease. An entry that cancels a member's earlier
+ * values keeps no result, so a member that has loaded a checkpoint could not learn the outcome. */
 #include "node/replica/apply/member_ids.h"
 
 #include "common/base/assert.h"

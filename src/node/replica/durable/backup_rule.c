@@ -1,4 +1,13 @@
-/* See backup_rule.h. */
+/* See backup_rule.h.
+ *
+ * The identity is in the header, and not in an extended attribute, which copies and pipes lose.
+ * Each new single server gets a random cluster id, so that an emptied one counts as another
+ * cluster. After a restore the command succeeds, or a nightly job would save nothing until an
+ * operator notices.
+ *
+ * Scheduled backups also have a tag of the cluster in their names, because a member keeps the
+ * newest backup of each cluster, and older backups have no identity. The tag follows the time, so
+ * that the newest file sorts last. */
 #include "node/replica/durable/backup_rule.h"
 
 #include <string.h>

@@ -1,4 +1,17 @@
-/* See disk_budget.h. */
+/* See disk_budget.h.
+ *
+ * The WAL itself must not wait, because the checkpoint may need a slot of the waiting batch, and a
+ * follower's next batch would grow until no segment fits it. These ways are worse, too:
+ *   - If the wait counted as a full disk, the leader would release its lease, and writes would fail
+ *     before their timeout.
+ *   - A file that reserves the checkpoint's space frees nothing, and each change of the state's
+ *     size would be a write.
+ *   - A time limit for save() would fill the disk, because a large state may need any time.
+ *   - If the log waited until another member has copied the checkpoint, one slow link would stop
+ *     the majority. If it never waited, fast writers would keep out a member that lacks only a
+ *     second.
+ *   - A proposal that times out in a wait gets no error of its own, because programs repeat a
+ *     proposal after TN_ERROR_NO_QUORUM. Only its `cause` and `why` name the wait. */
 #include "node/replica/durable/disk_budget.h"
 
 #include "common/base/assert.h"

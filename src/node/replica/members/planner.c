@@ -1,4 +1,19 @@
-/* The next step of a change: see planner.h. */
+/* The next step of a change: see planner.h.
+ *
+ * Special cases of the rules in members.md:
+ *   - Z2: in the cluster as a whole, a new member replaces an old one only if both have one name.
+ *   - Z4: a removal can be cancelled while the member has its vote, unless a new member has its
+ *     name.
+ *   - J10: a removed member's own log may lag so far that it does not show the member as a voter.
+ *     So the member first waits until each of its logs has caught up with the present roster.
+ *   - G10: a member deletes nothing if the group's log has newer members than the placement that it
+ *     knows. A member with a damaged WAL can't repair a group that it has left, so it never votes
+ *     there again, unless that group is open and its data is deleted (V4).
+ *   - G11: a dead member that a group may need as its leader delays its own removal, unless a new
+ *     member has its name. A member without which a group's witnesses would be a majority can be
+ *     replaced, but not just removed.
+ *   - A proposal without effect is repeated, but not while the log still works on earlier ones. On
+ *     slow disks the copies would pile up, and delay the next step. */
 #include "node/replica/members/planner.h"
 
 #include "node/replica/members/planner_internal.h"

@@ -1,4 +1,22 @@
-/* The rules of refounding.h. */
+/* The rules of refounding.h.
+ *
+ * Each founding of a group's id has a *key*. These are the special cases of the rules:
+ *   - G12.refused: a member still answers CLOSING for an ended key. It votes on no lease of a
+ *     program's group until it has read its marks.
+ *   - G12.over: a member confirms only after its restart wait, as it has forgotten its grants.
+ *   - G12.free: a group whose mode the source does not know counts as FREE. A member that leaves
+ *     the cluster after the end can neither confirm nor be named as gone. The request is then
+ *     refused until the operator has dissolved the group.
+ *   - G12.prefix: the new group executes the survivor's uncommitted entries, and not the former
+ *     group. Otherwise an interrupted recovery would leave a member that has committed values which
+ *     were never chosen. Former configurations become no-ops. If a machine cannot execute an entry,
+ *     the opening fails.
+ *   - G12.slots: if no epoch below slot 2^47 is left, the request is refused before the key ends.
+ *   - G12.kept: a program cannot delete a key that awaits its refounding or was refounded, and a
+ *     member that has begun to delete it cannot be the source. A deletion would take the new key
+ *     without the first state.
+ *
+ * A request names the key that the operator has seen, so it refounds a group at most once. */
 #include "node/replica/members/refounding.h"
 
 #include <tenure/error.h>

@@ -1,4 +1,14 @@
-/* See replica_date.h. */
+/* See replica_date.h.
+ *
+ * The start floor is not stored in the roster, where one wrong clock would stay for ever. The rule
+ * of the majority (F5) has these results for a single member:
+ *   - If its clock is far in the future, or it comes months late, it follows the others.
+ *   - Without a valid date, its floors are 0, and it follows any counter up to the floor of 2074.
+ *   - If it runs 0.10.0, its start floor is 0, and it follows the others' counters.
+ *   - If its date is valid but more than 52 days behind, it follows a skip when it is connected to
+ *     a majority that has made it.
+ *   - If it joins later, or has a directory of 0.9.0 or older, it has no founding floor. So a
+ *     cluster with small tokens does not move. */
 #include "node/replica/members/replica_date.h"
 
 #include "common/base/numbers.h"

@@ -31,7 +31,15 @@
  *
  * A member that has left a group keeps its promise there (G10), so its machine is not blank. If it
  * is in the group of a higher key, its group halts as if it left once more. The next opening has
- * that key (tn__replica_close()). A member with committed slots waits for tn_group_delete(). */
+ * that key (tn__replica_close()). A member with committed slots waits for tn_group_delete().
+ *
+ * The other ways to a group's first voters are worse:
+ *   - If each member used the newest roster that it knows, two majorities could each decide slot 1.
+ *   - A table outside the logs would need a file, and a rule for the loss of that file.
+ *   - If the cluster log named a group only after a change of the members, it would not know all
+ *     groups, and each change would have to wait until every member has reported its groups.
+ *   - If an empty group used the cluster's present voters, its voters would change without an entry
+ *     in its log. Leases allow that because they expire, but a log's values never do. */
 #include <tenure/error.h>
 
 #include "common/base/assert.h"

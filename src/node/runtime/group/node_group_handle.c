@@ -1,4 +1,9 @@
-/* See node_group_handle.h. */
+/* See node_group_handle.h.
+ *
+ * The library does not reset an open group in place. That would be a second way to load a state,
+ * and other threads read the group's fields without a lock. A read-write lock around each call
+ * would deadlock: callbacks use the handle, so they would wait for the closing that waits for
+ * them. */
 #define _GNU_SOURCE
 #include "node/runtime/group/node_group_handle.h"
 
