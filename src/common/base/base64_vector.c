@@ -22,9 +22,9 @@
 
 /* The positions of a unit's bytes for __builtin_shufflevector(), for which -1 means any byte. In a
  * word, the first byte of a unit is the most significant one. */
-#define FROM_BYTES(unit) 3 * (unit) + 2, 3 * (unit) + 1, 3 * (unit), -1
-#define FROM_WORD(unit) 4 * (unit) + 2, 4 * (unit) + 1, 4 * (unit)
-#define UNUSED(unit) -1
+#define SPREAD_UNIT(unit) 3 * (unit) + 2, 3 * (unit) + 1, 3 * (unit), -1
+#define GATHER_UNIT(unit) 4 * (unit) + 2, 4 * (unit) + 1, 4 * (unit)
+#define ANY_BYTE(unit) -1
 
 #define VECTOR_BYTES ((size_t)4 * VECTOR_UNITS)
 
@@ -40,7 +40,7 @@ WITH_VECTORS static size_t encode_vectors(const uint8_t *bytes, size_t count, ch
         base64_chars in;
         memcpy(&in, bytes + 3 * units, sizeof(in));
         /* Each word gets the 24 bits of a unit, and then six of them in each of its bytes. */
-        base64_words bits = (base64_words)__builtin_shufflevector(in, in, EACH_UNIT(FROM_BYTES));
+        base64_words bits = (base64_words)__builtin_shufflevector(in, in, EACH_UNIT(SPREAD_UNIT));
         base64_chars six = (base64_chars)((bits >> 18 & 0x3f) | (bits >> 4 & 0x3f00) |
                                           (bits << 10 & 0x3f0000) | (bits << 24 & 0x3f000000));
         /* The alphabet has five runs of characters. Each term is the gap before one of them. */
@@ -76,7 +76,7 @@ WITH_VECTORS static size_t decode_vectors(const char *text, size_t length, uint8
         base64_words twelve = (base64_words)((six & 0x3f) << 6 | six >> 8);
         base64_chars bits = (base64_chars)(twelve << 12 | twelve >> 16);
         base64_chars out =
-            __builtin_shufflevector(bits, bits, EACH_UNIT(FROM_WORD), EACH_UNIT(UNUSED));
+            __builtin_shufflevector(bits, bits, EACH_UNIT(GATHER_UNIT), EACH_UNIT(ANY_BYTE));
         memcpy(bytes + 3 * units, &out, sizeof(out));
     }
     return units;
