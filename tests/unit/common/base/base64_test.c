@@ -102,7 +102,7 @@ static bool decode_plainly(const char *text, size_t units, uint8_t *bytes)
     bool is_valid = true;
     for (size_t i = 0; i < units; i++) {
         size_t count;
-        is_valid = tn__base64_decode(text + 4 * i, 4, bytes + 3 * i, &count) && count == 3 && is_valid;
+        is_valid &= tn__base64_decode(text + 4 * i, 4, bytes + 3 * i, &count) && count == 3;
     }
     return is_valid;
 }
