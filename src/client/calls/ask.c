@@ -15,7 +15,11 @@ static int decode_answer(struct tn__http *node, const char *path, const struct t
                                            got->status == 200 ? sink : NULL);
     free(got->body);
     *answer = (struct tn__call_answer){.status = got->status, .sent = got->sent};
-    if (!tn__is_foreign_answer(path, got->status, json)) {
+    const struct tn__answer_fields fields = tn__answer_decode(got->status, json);
+    if (!tn__answer_is_foreign(path, &fields)) {
+        if (tn__reason_needs_login(tn__answer_reason_of(&fields))) {
+            tn__http_reject_token(node);
+        }
         answer->json = json;
         return TN_OK;
     }

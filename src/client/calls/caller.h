@@ -8,7 +8,7 @@
 #define TN_CLIENT_CALLER_H
 
 #include "client/calls/fields.h"
-#include "client/calls/verdict.h"
+#include "client/http/verdict.h"
 #include "client/http/pool.h"
 
 #define TN_CALL_ENDPOINTS_MAX 16
@@ -40,7 +40,6 @@ struct tn__caller {
     struct tn__http *nodes;
     uint32_t nodes_count;
     uint32_t current;          /* the endpoint that answered last */
-    bool has_logged_in;        /* or has found that authentication is off */
     struct tn__pool *own_pool; /* NULL: the pool is the host's */
 };
 
@@ -79,7 +78,7 @@ __attribute__((format(printf, 2, 3))) void tn__caller_warn(const struct tn__call
                                                            const char *format, ...);
 
 /* Decode the whole answer to a request for `path`, and free its body. Errors: TN_ERROR_MALFORMED
- * for a foreign answer (verdict.h), of which only the status and the time are kept. */
+ * for a foreign answer (answers.h), of which only the status and the time are kept. */
 [[nodiscard]] int tn__call_decode(struct tn__http *node, const char *path,
                                   const struct tn__http_answer *got,
                                   struct tn__call_answer *answer);

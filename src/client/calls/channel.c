@@ -13,30 +13,23 @@
 
 constexpr uint32_t IDLE_CHANNELS_MAX = 64;
 
-static char *copy_login(void *body)
+static char *copy_login(void *channels)
 {
-    return strdup(body);
+    return strdup(((struct tn__channels *)channels)->settings.login);
 }
 
 static void close_channel(struct tn__channel *channel)
 {
     tn__caller_close(&channel->caller);
-    free(channel->caller.tls.login);
     free(channel);
 }
 
-/* A token may be long, so only a client with a user has room for one. False: out of memory. */
-static bool add_user(struct tn__caller *caller, char *body)
+/* False: out of memory. */
+static bool add_user(struct tn__caller *caller, struct tn__channels *channels)
 {
-    caller->user = json_loads(body, 0, nullptr);
-    struct tn__http_login *login = caller->user != nullptr ? calloc(1, sizeof(*login)) : nullptr;
-    if (login == nullptr) {
-        return false;
-    }
-    login->make_request = copy_login;
-    login->context = body;
-    tn__caller_attach_login(caller, login);
-    return true;
+    caller->user = json_loads(channels->settings.login, 0, nullptr);
+    tn__caller_attach_login(caller, &channels->login);
+    return caller->user != nullptr;
 }
 
 /* The settings are valid, so only memory can be lacking. */
@@ -54,7 +47,7 @@ static struct tn__channel *open_channel(struct tn__channels *channels)
                                           .on_warning = settings->on_warning,
                                           .data = settings->data};
     if (tn__caller_open(&channel->caller, settings->endpoints, why) != TN_OK ||
-        (settings->login != nullptr && !add_user(&channel->caller, settings->login))) {
+        (settings->login != nullptr && !add_user(&channel->caller, channels))) {
         close_channel(channel);
         return nullptr;
     }
@@ -64,6 +57,9 @@ static struct tn__channel *open_channel(struct tn__channels *channels)
 void tn__channels_init(struct tn__channels *channels)
 {
     pthread_mutex_init(&channels->mutex, nullptr);
+    pthread_mutex_init(&channels->login.mutex, nullptr);
+    channels->login.make_request = copy_login;
+    channels->login.context = channels;
     channels->process = tn__fork_identity();
 }
 
@@ -79,6 +75,7 @@ void tn__channels_close(struct tn__channels *channels)
         channels->idle_writers = writer->next;
         free(writer);
     }
+    pthread_mutex_destroy(&channels->login.mutex);
     pthread_mutex_destroy(&channels->mutex);
 }
 
@@ -88,16 +85,6 @@ const char *tn__channels_why_over(const struct tn__channels *channels)
                ? "the client belongs to the parent process: open a new one after fork()"
            : tn__openssl_is_gone() ? TN_TLS_IS_GONE
                                    : nullptr;
-}
-
-/* The mutex is held. */
-static void adopt_token(struct tn__channel *channel)
-{
-    struct tn__http_login *login = channel->caller.tls.login;
-    if (channel->channels->token[0] != '\0') {
-        channel->caller.has_logged_in = tn__http_login_keep(login, channel->channels->token);
-        login->is_new = false;
-    }
 }
 
 struct tn__channel *tn__channels_take(struct tn__channels *channels)
@@ -110,9 +97,6 @@ struct tn__channel *tn__channels_take(struct tn__channels *channels)
     } else {
         channel = open_channel(channels);
     }
-    if (channel != nullptr) {
-        adopt_token(channel);
-    }
     pthread_mutex_unlock(&channels->mutex);
     if (channel != nullptr) {
         channel->caller.current = tn__pool_choice(channels->settings.tls.pool).current;
@@ -120,26 +104,12 @@ struct tn__channel *tn__channels_take(struct tn__channels *channels)
     return channel;
 }
 
-void tn__channel_share(struct tn__channel *channel)
-{
-    struct tn__channels *channels = channel->channels;
-    const struct tn__http_login *login = channel->caller.tls.login;
-    if (login != nullptr && login->token[0] != '\0') {
-        pthread_mutex_lock(&channels->mutex);
-        if (login->is_new) {
-            memcpy(channels->token, login->token, strlen(login->token) + 1);
-        }
-        adopt_token(channel);
-        pthread_mutex_unlock(&channels->mutex);
-    }
-}
-
 void tn__channels_return(struct tn__channel *channel)
 {
     struct tn__channels *channels = channel->channels;
     channel->caller.timeout = channels->settings.timeout;
     tn__caller_release(&channel->caller);
-    tn__channel_share(channel);
+    channel->refusal = nullptr;
     pthread_mutex_lock(&channels->mutex);
     bool is_kept = channels->idle_count < IDLE_CHANNELS_MAX;
     if (is_kept) {

@@ -2,7 +2,7 @@
  *
  * Each call, lock and watch takes a *channel* while it has requests, and uses it alone. So the
  * machines need no mutex. A channel borrows its connections from the client's pool (pool.h), and an
- * idle channel has none. Channels pass on the login's token to each other. */
+ * idle channel has none. All channels have one login. */
 #ifndef TN_CLIENT_CHANNEL_H
 #define TN_CLIENT_CHANNEL_H
 
@@ -42,13 +42,13 @@ struct tn__channel_settings {
 struct tn__channels {
     struct tn__channel_settings settings; /* the owner sets them before the first channel */
     uint64_t process;                     /* tn__fork_identity() */
+    struct tn__http_login login;          /* unused without a user */
 
     pthread_mutex_t mutex; /* guards the rest */
     struct tn__channel *idle;
     uint32_t idle_count;
     struct tn__writer *idle_writers; /* as many as there have been writes at one time */
     tn_time no_opening_until;        /* the latest of all writers (O12) */
-    char token[TN_HTTP_TOKEN_BYTES_MAX + 1];
 };
 
 /* `channels` is all zero. */
@@ -63,12 +63,8 @@ const char *tn__channels_why_over(const struct tn__channels *channels);
 /* NULL: out of memory. */
 struct tn__channel *tn__channels_take(struct tn__channels *channels);
 
-/* The channel's machines must have ended. Its caller gets the usual timeout again. */
+/* The channel's machines must have ended. It gets its usual timeout and `refusal` again. */
 void tn__channels_return(struct tn__channel *channel);
-
-/* Pass a token that this channel has got on to the others, or else take their latest one. A lock
- * whose renewals are shared gets no fresh token by itself. */
-void tn__channel_share(struct tn__channel *channel);
 
 /* The writer that was used last, or a new one. NULL: out of memory. */
 struct tn__writer *tn__writer_take(struct tn__channels *channels);

@@ -9,9 +9,6 @@
 /* Read one line, byte by byte, so that the rest of a pipe stays. Returns NULL, or the fault. */
 const char *tn__login_read_password(int file, char password[TN_LOGIN_PASSWORD_BYTES_MAX + 1]);
 
-/* Does this refusal of a login show that authentication is off, or that there is no store? */
-bool tn__login_is_needless(const json_t *answer);
-
 /* Let each connection of an open caller log in when a member demands it. `login` is borrowed. */
 void tn__caller_attach_login(struct tn__caller *caller, struct tn__http_login *login);
 
@@ -28,12 +25,16 @@ static inline bool tn__caller_must_log_in_first(const struct tn__caller *caller)
     return tn__http_has_certificate(&caller->tls) && tn__caller_has_password(caller);
 }
 
-/* The machine of a login at one endpoint as `caller->user`, which keeps the token for all
- * endpoints. Its state is `ask`, so tn__ask_stop() stops it. Errors: as tn__ask_step(). The answer
- * has the status 200 if the login has succeeded or is needless. */
-void tn__login_start(struct tn__ask *ask, struct tn__caller *caller, struct tn__http *node,
-                     tn_time deadline);
-[[nodiscard]] int tn__login_step(struct tn__ask *ask, struct tn__task *task,
-                                 struct tn__call_answer *answer);
+/* Has the caller a password, but its client no login? */
+static inline bool tn__caller_lacks_login(const struct tn__caller *caller)
+{
+    return caller->user != nullptr && !tn__http_has_logged_in(caller->tls.login);
+}
+
+/* Ask for the client's login at one endpoint: see tn__http_start(). */
+static inline void tn__login_start(struct tn__ask *ask, struct tn__http *node, tn_time deadline)
+{
+    tn__ask_start(ask, node, "POST", TN_HTTP_LOGIN_PATH, nullptr, deadline);
+}
 
 #endif

@@ -17,9 +17,7 @@ static void start_round(struct tn__repeated *repeated)
     struct tn__caller *caller = &repeated->channel->caller;
     struct tn__call_request request = repeated->request;
     if (repeated->decisions.step == TN_REPEAT_LOG_IN) {
-        request = (struct tn__call_request){
-            .method = "POST", .path = TN_HTTP_LOGIN_PATH, .body = caller->user};
-        caller->tls.login->token[0] = '\0';
+        request = (struct tn__call_request){.method = "POST", .path = TN_HTTP_LOGIN_PATH};
     } else if (repeated->decisions.step != TN_REPEAT_SEND) {
         return;
     }
@@ -62,18 +60,6 @@ static void fail_with(struct tn__repeated *repeated, int error, const char *why)
     (void)snprintf(repeated->why, sizeof(repeated->why), "%s", why);
 }
 
-static bool take_token(struct tn__repeated *repeated)
-{
-    const char *token = tn__json_text(repeated->answer.json, "token", nullptr);
-    bool has_logged_in = token != nullptr
-                             ? tn__http_login_keep(repeated->channel->caller.tls.login, token)
-                             : tn__login_is_needless(repeated->answer.json);
-    if (!has_logged_in && repeated->error == TN_OK) {
-        fail_with(repeated, TN_ERROR_DENIED, "the server answers the login without a usable token");
-    }
-    return has_logged_in;
-}
-
 static bool has_only_witnesses(const struct tn__caller *caller)
 {
     bool has = true;
@@ -91,7 +77,6 @@ static void end_round(struct tn__repeated *repeated, bool is_answered)
     const struct tn__answer_fields fields =
         tn__answer_decode(send->answer.status, send->answer.json);
     take_round(repeated, is_answered, &fields);
-    bool has_logged_in = repeated->decisions.step == TN_REPEAT_LOG_IN && take_token(repeated);
     const char *over =
         repeated->error == TN_ERROR_TIMEOUT ? tn__channels_why_over(channel->channels) : nullptr;
     if (over != nullptr) {
@@ -102,10 +87,9 @@ static void end_round(struct tn__repeated *repeated, bool is_answered)
         .is_final = send->failure.final_error != TN_OK ||
                     (writer != nullptr && tn__write_client_is_final(writer)),
         .needs_login = tn__reason_needs_login(tn__answer_reason_of(&fields)),
-        .has_logged_in = has_logged_in,
+        .has_logged_in = repeated->error == TN_OK,
         .has_only_witnesses = has_only_witnesses(&channel->caller)};
     (void)tn__repetition_report(&repeated->decisions, outcome, tn__clock_now());
-    channel->caller.has_logged_in = repeated->decisions.has_logged_in;
 }
 
 /* FNV-1a. */
@@ -183,11 +167,8 @@ static void describe_failure(struct tn__repeated *repeated)
     const struct tn__caller *caller = &repeated->channel->caller;
     const struct tn__call_answer *answer = &repeated->answer;
     int error = repeated->error;
-    if (repeated->refusal != nullptr) {
-        *repeated->refusal = json_incref(answer->json);
-    }
     if (error == TN_ERROR_DENIED || error == TN_ERROR_TOO_LARGE) {
-        bool is_login = caller->user != nullptr && !caller->has_logged_in;
+        bool is_login = caller->user != nullptr && !repeated->decisions.has_logged_in;
         tn__visible_copy(repeated->code, sizeof(repeated->code),
                          is_login ? "unauthorized"
                                   : tn__refusal_code(answer->status, answer->json));
@@ -234,7 +215,6 @@ void tn__repeated_start(struct tn__repeated *repeated, struct tn__channel *chann
 {
     memset(repeated->code, 0, sizeof(repeated->code));
     repeated->why[0] = '\0';
-    repeated->refusal = nullptr;
     repeated->channel = channel;
     repeated->owns_channel = false;
     repeated->request = *request;
@@ -254,7 +234,8 @@ void tn__repeated_start(struct tn__repeated *repeated, struct tn__channel *chann
                                              .round_ns = channel->caller.timeout,
                                              .call_end = request->call_end,
                                              .has_user = channel->caller.user != nullptr,
-                                             .has_logged_in = channel->caller.has_logged_in,
+                                             .has_logged_in =
+                                                 !tn__caller_lacks_login(&channel->caller),
                                              .defers_login = request->defers_login};
     (void)tn__repetition_begin(&repeated->decisions, plan, tn__clock_now());
     repeated->state = TN_REPEATED_RUNS;

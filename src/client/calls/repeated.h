@@ -28,9 +28,6 @@ struct tn__repeated {
      * server, so make it visible (common/base/visible.h) before a person gets it. */
     char code[TN_LOCK_ERROR_BYTES];
     char why[TN_CALL_MESSAGE_BYTES];
-    /* The parent may set this after the start. It then gets the answer of an error, if there is
-     * one, and releases it. */
-    json_t **refusal;
 
     /* The rest is private, but `request` and `send.failure` may be read after the end. */
     struct tn__channel *channel;

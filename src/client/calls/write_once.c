@@ -319,7 +319,7 @@ static bool start_step(struct tn__send *send, enum tn__write_outcome *outcome)
     default:
         tn_assert(send->step == TN_WRITE_DO_LOG_IN);
         send->may_log_in = false;
-        tn__login_start(ask, send->caller, node, deadline);
+        tn__login_start(ask, node, deadline);
     }
     return true;
 }
@@ -330,11 +330,10 @@ static bool finish_step(struct tn__send *send, struct tn__task *task, enum tn__w
     struct reply reply = {};
     enum tn__answer_verdict verdict = TN_ANSWER_NOT_DONE;
     enum tn__write_step step = send->step;
-    reply.result =
-        step == TN_WRITE_DO_PROBE         ? tn__sending_step_probe(send, task)
-        : step == TN_WRITE_DO_PLAIN_WRITE ? tn__sending_step_attempt(send, task, &verdict)
-        : step == TN_WRITE_DO_LOG_IN      ? tn__login_step(&send->visit.ask, task, &reply.answer)
-                                          : tn__ask_step(&send->visit.ask, task, &reply.answer);
+    reply.result = step == TN_WRITE_DO_PROBE ? tn__sending_step_probe(send, task)
+                   : step == TN_WRITE_DO_PLAIN_WRITE
+                       ? tn__sending_step_attempt(send, task, &verdict)
+                       : tn__ask_step(&send->visit.ask, task, &reply.answer);
     if (reply.result == TN_PENDING) {
         return false;
     }

@@ -235,17 +235,6 @@ struct tn__http *tn__http_set_aside(struct tn__http *http)
     return aside;
 }
 
-bool tn__http_login_keep(struct tn__http_login *login, const char *token)
-{
-    size_t length = strlen(token);
-    if (length > TN_HTTP_TOKEN_BYTES_MAX || strpbrk(token, "\r\n") != NULL) {
-        return false;
-    }
-    memcpy(login->token, token, length + 1);
-    login->is_new = true;
-    return true;
-}
-
 bool tn__http_encode(char *url, size_t size, const char *text)
 {
     static const char digits[] = "0123456789ABCDEF";

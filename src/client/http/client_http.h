@@ -17,6 +17,7 @@
 #include <tenure/types.h>
 
 #include "client/loop/task.h"
+#include "client/protocol/login_state.h"
 #include "common/flags/flag_values.h"
 #include "common/http/answer.h"
 
@@ -43,16 +44,26 @@ enum tn__http_plain_login {
     TN_PLAIN_LOGIN_NOWHERE,
 };
 
-/* A login by password, which all connections of a client share. A request that is answered with
- * status 401 had no effect. The connection then logs in, and sends that request once more.
- * A fresh token in the head of an answer replaces the present one. */
+/* The answer to a login with a wrong password. A longer one is not shared. */
+struct tn__http_refusal {
+    int status;
+    char body[1024];
+};
+
+/* A login by password, which all connections of a client share (client/protocol/login_state.h). A
+ * request that is answered with status 401 had no effect. It then gets a new token, and is sent
+ * once more. A fresh token in the head of an answer replaces the present one. */
 struct tn__http_login {
     /* The body of POST /v3/auth/authenticate, to be freed. NULL: there is no password. */
     char *(*make_request)(void *context);
     void *context;
     enum tn__http_plain_login without_tls;
-    bool is_new; /* each new token sets this, and its host may clear it */
-    char token[TN_HTTP_TOKEN_BYTES_MAX + 1]; /* "": none yet */
+
+    pthread_mutex_t mutex; /* guards the rest, which is zero at first */
+    struct tn__login_state state;
+    LIST_HEAD(, tn__http_login_turn) waiting;
+    struct tn__http_refusal refusal;         /* the last one */
+    char token[TN_HTTP_TOKEN_BYTES_MAX + 1]; /* "": none */
 };
 
 struct tn__pool;
@@ -156,6 +167,8 @@ struct tn__http {
     bool is_trickling;     /* input has come for it since, but no whole answer */
     struct tn__response response;
     tn_time sent;    /* the last request */
+    bool has_sent_token;       /* with that request */
+    uint64_t token_generation; /* of the login, at that request */
     bool has_excess; /* bytes have come after the end of its answer */
     struct tn__http_body body;
     struct tn__http_wait wait;
@@ -218,11 +231,17 @@ void tn__http_disconnect(struct tn__http *http);
  * does this by itself. */
 void tn__http_distrust(struct tn__http *http);
 
-/* The token that requests carry; "": none. */
+/* The token that requests carry; "": none. Only for a host whose login has one thread. */
 const char *tn__http_token(const struct tn__http *http);
 
 /* Keep the token of a login. False: it is too long, or can't stand in a header. */
 bool tn__http_login_keep(struct tn__http_login *login, const char *token);
+
+/* Has the login a token that no member has rejected, or has it found that none is needed? */
+bool tn__http_has_logged_in(struct tn__http_login *login);
+
+/* A member has refused the last request for its token, with another status than 401. */
+void tn__http_reject_token(const struct tn__http *http);
 
 /* Let the next requests pass `deadline` while their bytes move, in either direction. They then end
  * after a silence as long as the time from now to `deadline`, or at `end`. A server from which
@@ -244,7 +263,10 @@ enum tn__http_part : uint8_t {
 
 /* Send a request. `path` is copied. `method` and `body`, which may be NULL, must stay until the
  * end. A connection that was kept and has ended meanwhile is made anew, once, unless `is_once`. If
- * a login was needed and is refused, that refusal is the answer. */
+ * a login was needed and is refused, that refusal is the answer.
+ *
+ * TN_HTTP_LOGIN_PATH without a body asks for the client's login alone. The answer has the status
+ * 200 if the client has logged in, by this request or another one, or if it needs no login. */
 void tn__http_start(struct tn__http *http, const char *method, const char *path, const char *body,
                     enum tn__http_part part, tn_time deadline);
 

@@ -2,6 +2,7 @@
  *
  *   client_http.c   an endpoint and its borrowed connection
  *   operation.c     the machine of a request
+ *   shared_login.c  the login that all requests of a client share
  *   transfer.c      bytes in both directions, and the wait for the socket
  *   stream.c        a body, as a whole or by lines
  *   blocking.c      the same for a caller that blocks */
@@ -33,6 +34,34 @@ void tn__http_drop(struct tn__http *http);
 /* The same after this error of its request. A fault of the network or of the server also counts
  * against the address. */
 void tn__http_abandon(struct tn__http *http, int error);
+
+/* ---- shared_login.c -------------------------------------------------------------------------- */
+
+/* The token for a request that is sent now, which may be in `copy`; "": none. */
+const char *tn__http_take_token(struct tn__http *http, char copy[TN_HTTP_TOKEN_BYTES_MAX + 1]);
+
+/* The head of an answer has come. */
+void tn__http_keep_fresh_token(const struct tn__http *http);
+
+/* A request that needs a login. All zero: it needs none. Otherwise it must not be moved. */
+struct tn__http_login_turn {
+    struct tn__http_login *login;
+    struct tn__login_request request;
+    struct tn__task *task; /* NULL: it does not wait */
+    LIST_ENTRY(tn__http_login_turn) link;
+};
+
+/* These two are tn__login_begin() and tn__login_ask(), with the task's wait and the refusal. */
+void tn__http_login_begin(struct tn__http_login_turn *turn, struct tn__http_login *login,
+                          tn_time deadline);
+enum tn__login_step tn__http_login_ask(struct tn__http_login_turn *turn, struct tn__task *task,
+                                       struct tn__http_refusal *refusal);
+
+/* The turn's own login has this whole answer. True: the client has logged in, or needs no login. */
+[[nodiscard]] bool tn__http_login_end(struct tn__http_login_turn *turn,
+                                      const struct tn__http_answer *answer);
+
+void tn__http_login_stop(struct tn__http_login_turn *turn);
 
 /* ---- transfer.c ------------------------------------------------------------------------------ */
 

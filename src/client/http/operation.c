@@ -5,9 +5,10 @@
  *       +---------------------------------+-----------+--------------+---------------+
  *          an idle connection had ended, or the next stage follows
  *
- * The way from BEGINS to the head is an *attempt*. An answer with the status 401 adds two *stages*:
- * the login, and the request once more. A connect ends after BORROWS. A resume begins at RESUMES,
- * and goes on with READS_REST. */
+ * The way from BEGINS to the head is an *attempt*. An answer with the status 401 leads to
+ * NEEDS_LOGIN, and may add two *stages*: the login, unless another request makes that, and the
+ * request once more. A connect ends after BORROWS. A resume begins at RESUMES, and goes on with
+ * READS_REST. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,6 +30,7 @@ constexpr size_t BODY_COPIED_BYTES_MAX = 64U << 10;
 constexpr int GOES_ON = TN_PENDING + 1;
 
 enum state : uint8_t {
+    NEEDS_LOGIN,
     BEGINS,
     QUEUES, /* for the bound on the requests in flight */
     BORROWS,
@@ -51,7 +53,10 @@ struct tn__http_operation {
     tn_time stage_begun_at;
     const char *method;
     const char *body;
-    char *credentials; /* the body of STAGE_LOGIN */
+    char *credentials;  /* the body of STAGE_LOGIN */
+    bool is_only_login; /* no request follows that stage */
+    bool has_logged_in; /* by itself, so a further 401 is its answer */
+    struct tn__http_login_turn turn;
 
     char *head; /* in SENDS: with the first part of the body */
     size_t head_bytes;
@@ -148,30 +153,6 @@ static bool is_login_demand(const struct tn__http *http)
     return is_demand;
 }
 
-/* A token that can't be kept leaves the old one in use. */
-static void keep_fresh_token(const struct tn__http *http)
-{
-    struct tn__http_login *login = http->tls.login;
-    if (login != nullptr && http->response.token[0] != '\0' &&
-        tn__http_token(http) == login->token) {
-        (void)tn__http_login_keep(login, http->response.token);
-    }
-}
-
-/* Take the answer of a login that has succeeded. */
-static int take_token(struct tn__http *http, struct tn__http_answer *answer)
-{
-    json_t *body = tn__json_load_answer(answer->body, answer->body_bytes, 0);
-    const char *token = json_string_value(json_object_get(body, "token"));
-    bool is_kept = token != nullptr && tn__http_login_keep(http->tls.login, token);
-    json_decref(body);
-    free(answer->body);
-    answer->body = nullptr;
-    return is_kept ? TN_OK
-                   : tn__http_fail(http, TN_ERROR_MALFORMED,
-                                   "%s answers a login without a usable token", http->endpoint);
-}
-
 /* ---- Stages and attempts --------------------------------------------------------------------- */
 
 static int go_to(struct tn__http_operation *operation, enum state state)
@@ -234,19 +215,77 @@ static int fail_stage(struct tn__http *http, struct tn__http_operation *operatio
     return error;
 }
 
+/* False: there is no password, or no memory. A request that waits for a login leaves its place
+ * within the bound, which that login may need. Shared renewals wait for no other work. */
+static bool need_login(struct tn__http *http, struct tn__http_operation *operation)
+{
+    struct tn__http_login *login = http->tls.login;
+    if (operation->credentials == nullptr) {
+        operation->credentials = login->make_request(login->context);
+    }
+    if (operation->credentials == nullptr) {
+        return false;
+    }
+    if (!tn__http_is_reusable(http)) {
+        tn__http_drop(http);
+    }
+    tn__pool_leave(http->tls.pool, &operation->ticket);
+    tn__http_login_begin(&operation->turn, login,
+                         http->is_unbounded && http->is_urgent ? 0 : operation->deadline);
+    operation->state = NEEDS_LOGIN;
+    return true;
+}
+
+/* End the operation as if this whole answer had just come. */
+static int answer_with(struct tn__http *http, struct tn__http_operation *operation, int status,
+                       const char *body)
+{
+    size_t bytes = strlen(body);
+    tn__http_body_clear(&http->body);
+    if (!tn__http_body_reserve(&http->body, bytes)) {
+        return tn__http_fail_memory(http);
+    }
+    memcpy(http->body.bytes, body, bytes);
+    http->body.end = bytes;
+    http->has_sent_token = false;
+    http->response.state = TN_RESPONSE_DONE;
+    http->response.status = (uint16_t)status;
+    operation->answer = (struct tn__http_answer){.status = status, .sent = tn__clock_now()};
+    return operation->part == TN_HTTP_WHOLE ? tn__http_take_body(http, &operation->answer) : TN_OK;
+}
+
+static int use_token(struct tn__http *http, struct tn__http_operation *operation)
+{
+    return operation->is_only_login ? answer_with(http, operation, 200, "{}")
+                                    : begin_stage(http, operation, STAGE_AFTER_LOGIN);
+}
+
+/* The whole answer of STAGE_LOGIN has come. */
+static int end_login(struct tn__http *http, struct tn__http_operation *operation)
+{
+    const struct tn__http_answer answer = operation->answer;
+    operation->answer.body = nullptr;
+    operation->has_logged_in = tn__http_login_end(&operation->turn, &answer);
+    int status = operation->has_logged_in ? use_token(http, operation)
+                 : answer.status != 200
+                     ? answer_with(http, operation, answer.status, answer.body)
+                     : tn__http_fail(http, TN_ERROR_MALFORMED,
+                                     "%s answers a login without a usable token", http->endpoint);
+    free(answer.body);
+    return status;
+}
+
 /* The head of an answer has come. */
 static int end_stage(struct tn__http *http, struct tn__http_operation *operation)
 {
-    const struct tn__http_login *login = http->tls.login;
-    int status = http->response.status;
-    if (operation->stage == STAGE_REQUEST && status == 401 && login != nullptr &&
-        !is_login(operation) && (!http->is_once || is_login_demand(http))) {
-        operation->credentials = login->make_request(login->context);
-        if (operation->credentials != nullptr) {
-            return begin_stage(http, operation, STAGE_LOGIN);
+    if (http->response.status == 401 && http->tls.login != nullptr && !is_login(operation) &&
+        !operation->has_logged_in && (!http->is_once || is_login_demand(http))) {
+        tn__http_reject_token(http);
+        if (need_login(http, operation)) {
+            return GOES_ON;
         }
     }
-    return operation->part == TN_HTTP_WHOLE || (operation->stage == STAGE_LOGIN && status == 200)
+    return operation->part == TN_HTTP_WHOLE || operation->stage == STAGE_LOGIN
                ? go_to(operation, READS_REST)
                : TN_OK;
 }
@@ -278,6 +317,28 @@ static int end_attempt(struct tn__http *http, struct tn__http_operation *operati
 
 /* ---- The states ------------------------------------------------------------------------------ */
 
+static int step_login(struct tn__http *http, struct tn__http_operation *operation,
+                      struct tn__task *task)
+{
+    struct tn__http_refusal refusal;
+    if (task->is_cancelled) {
+        return tn__http_fail_cancelled(http);
+    }
+    if (operation->credentials == nullptr && !need_login(http, operation)) {
+        return tn__http_fail_memory(http);
+    }
+    switch (tn__http_login_ask(&operation->turn, task, &refusal)) {
+    case TN_LOGIN_DO_USE_TOKEN:
+        return use_token(http, operation);
+    case TN_LOGIN_DO_LOG_IN:
+        return begin_stage(http, operation, STAGE_LOGIN);
+    case TN_LOGIN_DO_TAKE_REFUSAL:
+        return answer_with(http, operation, refusal.status, refusal.body);
+    default:
+        return TN_PENDING;
+    }
+}
+
 static int begin_attempt(struct tn__http *http, struct tn__http_operation *operation)
 {
     if (!tn__http_is_reusable(http) || http->late_sent != 0) {
@@ -297,8 +358,10 @@ static int encode_request(struct tn__http *http, struct tn__http_operation *oper
     const char *body = logs_in ? operation->credentials : operation->body;
     size_t body_bytes = strlen(body);
     size_t copied_bytes = tn__smaller(body_bytes, BODY_COPIED_BYTES_MAX);
+    char copy[TN_HTTP_TOKEN_BYTES_MAX + 1];
     /* etcd 3.4 refuses a login that carries an expired token. */
-    const char *token = is_login(operation) ? "" : tn__http_token(http);
+    const char *token = is_login(operation) ? "" : tn__http_take_token(http, copy);
+    http->has_sent_token = *token != '\0';
     size_t size = strlen(path) + strlen(token) + copied_bytes + TN_FLAG_HOST_BYTES + 256;
     operation->head = malloc(size);
     if (operation->head == nullptr) {
@@ -395,7 +458,7 @@ static int step_head(struct tn__http *http, struct tn__http_operation *operation
     if (status != TN_OK) {
         return end_attempt(http, operation, status);
     }
-    keep_fresh_token(http);
+    tn__http_keep_fresh_token(http);
     http->connection->trip_ns = tn__clock_now() - operation->answer.sent;
     /* The head of a late answer may come early. */
     bool needs_body = may_be_late(http, operation) || http->response.status == 503 ||
@@ -440,11 +503,7 @@ static int step_rest(struct tn__http *http, struct tn__http_operation *operation
     } else if (status == TN_OK && !http->response.kept_alive) {
         tn__http_drop(http);
     }
-    if (status != TN_OK || operation->stage != STAGE_LOGIN || http->response.status != 200) {
-        return status;
-    }
-    status = take_token(http, &operation->answer);
-    return status == TN_OK ? begin_stage(http, operation, STAGE_AFTER_LOGIN) : status;
+    return status == TN_OK && operation->stage == STAGE_LOGIN ? end_login(http, operation) : status;
 }
 
 static int step_resume(struct tn__http *http, struct tn__http_operation *operation,
@@ -470,6 +529,8 @@ static int step_state(struct tn__http *http, struct tn__http_operation *operatio
                       struct tn__task *task)
 {
     switch (operation->state) {
+    case NEEDS_LOGIN:
+        return step_login(http, operation, task);
     case BEGINS:
         return begin_attempt(http, operation);
     case QUEUES:
@@ -495,6 +556,7 @@ static int step_state(struct tn__http *http, struct tn__http_operation *operatio
 static void free_operation(struct tn__http *http)
 {
     struct tn__http_operation *operation = http->operation;
+    tn__http_login_stop(&operation->turn);
     tn__borrower_stop(&operation->borrower);
     tn__pool_leave(http->tls.pool, &operation->ticket);
     report_end(operation);
@@ -547,7 +609,9 @@ void tn__http_start(struct tn__http *http, const char *method, const char *path,
     operation->method = method;
     operation->body = body != nullptr ? body : "";
     operation->part = part;
-    (void)begin_stage(http, operation, STAGE_REQUEST);
+    operation->is_only_login = body == nullptr && http->tls.login != nullptr && is_login(operation);
+    (void)(operation->is_only_login ? go_to(operation, NEEDS_LOGIN)
+                                    : begin_stage(http, operation, STAGE_REQUEST));
 }
 
 void tn__http_start_connect(struct tn__http *http, tn_time deadline)

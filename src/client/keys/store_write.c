@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/calls/verdict.h"
+#include "client/http/verdict.h"
 #include "common/base/numbers.h"
 #include "common/os/clock.h"
 

@@ -326,7 +326,6 @@ static int step_refresh(struct stream_task *self)
         return TN_PENDING;
     }
     json_decref(answer);
-    tn__channel_share(self->channel);
     plan_refresh(self);
     self->state = LISTENS;
     return TN_OK;

@@ -57,7 +57,7 @@ static bool may_retry(const struct tn__exchange *exchange)
     int64_t status = tn__json_number(tn__error_in(answer->json), "http_code", answer->status);
     return tn__verdict_of(TN_OK, answer->status, answer->json) != TN_ANSWER_FINAL ||
            reason == TN_REFUSED_LEASE_NOT_FOUND || reason == TN_REFUSED_LEASE_EXISTS ||
-           (status == 401 && *tn__http_token(exchange->node) != '\0');
+           (status == 401 && exchange->node->has_sent_token);
 }
 
 void tn__exchange_refusal(struct tn__exchange *exchange)
@@ -187,7 +187,7 @@ static bool needs_login(const struct tn__exchange *exchange)
 {
     const struct tn__caller *caller = exchange->keeper->caller;
     enum tn__lock_operation operation = exchange->action->operation;
-    if (caller->user == nullptr || caller->has_logged_in) {
+    if (!tn__caller_lacks_login(caller)) {
         return false;
     }
     if (operation == TN_LOCK_OP_OPEN_SESSION || operation == TN_LOCK_OP_ACQUIRE) {
@@ -257,8 +257,7 @@ static void begin_request(struct tn__exchange *exchange, struct tn__task *task)
     drop_answer(exchange);
     if (needs_login(exchange)) {
         exchange->state = TN_EXCHANGE_LOGS_IN;
-        tn__login_start(&exchange->login, exchange->keeper->caller, exchange->node,
-                        exchange->action->deadline);
+        tn__login_start(&exchange->login, exchange->node, exchange->action->deadline);
     } else if (operation == TN_LOCK_OP_RENEW || operation == TN_LOCK_OP_KEEP_ALIVE) {
         exchange->state = TN_EXCHANGE_RENEWS;
         tn__exchange_start_renewal(exchange, task);
@@ -274,10 +273,8 @@ static void take_answer(struct tn__exchange *exchange, struct tn__task *task, in
     bool is_answered = tn__exchange_result(exchange, result);
     enum tn__answer_reason reason = tn__reason_of(exchange->answer.json);
     bool is_of_store = is_answered && is_for_store(exchange->action);
-    bool demands_login = is_of_store && caller->user != nullptr &&
-                         (reason == TN_REFUSED_NO_USER || reason == TN_REFUSED_OLD_TOKEN);
-    caller->has_logged_in &= !demands_login;
-    if (demands_login && !exchange->is_repeated) {
+    if (is_of_store && caller->user != nullptr && tn__reason_needs_login(reason) &&
+        !exchange->is_repeated) {
         exchange->is_repeated = true;
         begin_request(exchange, task);
     } else if (is_of_store && reason == TN_REFUSED_NO_SPACE) {
@@ -331,13 +328,12 @@ static int reach_member(struct tn__exchange *exchange, struct tn__task *task)
 
 static int log_in(struct tn__exchange *exchange, struct tn__task *task)
 {
-    int result = tn__login_step(&exchange->login, task, &exchange->answer);
+    int result = tn__ask_step(&exchange->login, task, &exchange->answer);
     if (result == TN_PENDING) {
         return result;
     }
     exchange->state = TN_EXCHANGE_IDLE;
     if (tn__exchange_result(exchange, result) && exchange->answer.status == 200) {
-        exchange->keeper->caller->has_logged_in = true;
         begin_request(exchange, task);
     } else if (result == TN_OK) {
         tn__exchange_refusal(exchange);

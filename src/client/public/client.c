@@ -11,6 +11,7 @@
 #include "client/loop/loop.h"
 #include "client/keys/streams.h"
 #include "client/locks/outer.h"
+#include "client/calls/login.h"
 #include "client/public/client_internal.h"
 #include "common/os/clock.h"
 #include "common/os/fork.h"
@@ -255,8 +256,8 @@ int tn__client_open_beside(const struct tn__caller *caller, tn_time silence_ns,
         drop_reference(opened);
         return error;
     }
-    if (caller->user != nullptr) {
-        memcpy(opened->channels.token, caller->tls.login->token, sizeof(opened->channels.token));
+    if (caller->user != nullptr && !tn__caller_lacks_login(caller)) {
+        (void)tn__http_login_keep(&opened->channels.login, caller->tls.login->token); /* it fits */
     }
     *client = opened;
     return TN_OK;

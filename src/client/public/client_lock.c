@@ -107,20 +107,12 @@ static void publish(struct tn_lock *lock)
     pthread_mutex_unlock(&lock->mutex);
 }
 
-static void come_to_rest(struct tn_lock *lock)
-{
-    if (lock->channel != nullptr) {
-        tn__channel_share(lock->channel);
-    }
-    tn__keeper_return_connections(&lock->keeper);
-}
-
 int tn__lock_tend(struct tn_lock *lock, struct tn__task *task)
 {
     int result = tn__keeper_tend(&lock->keeper, task);
     publish(lock);
     if (result == TN_OK) {
-        come_to_rest(lock);
+        tn__keeper_return_connections(&lock->keeper);
     }
     return result;
 }
@@ -152,7 +144,7 @@ static int step_task(struct tn__task *task)
     publish(lock);
     if (result == TN_OK && !is_stopped) {
         char trouble[sizeof(lock->trouble)];
-        come_to_rest(lock);
+        tn__keeper_return_connections(&lock->keeper);
         tn_lock_trouble(lock, trouble, sizeof(trouble));
         tn__caller_warn(keeper->caller, "the lock \"%s\" is not held any more: %s", keeper->name,
                         trouble);
@@ -181,7 +173,7 @@ void tn__lock_hold(struct tn_lock *lock)
     lock->deadline = 0;
     memcpy(lock->table, keeper->table, sizeof(lock->table));
     publish(lock);
-    come_to_rest(lock);
+    tn__keeper_return_connections(&lock->keeper);
     if (lock->client != nullptr) {
         tn_time due = tn__smaller(keeper->client.action.deadline, lock->held_until);
         tn__keeper_join(&lock->keeper, &lock->client->renewals);

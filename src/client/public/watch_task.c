@@ -16,7 +16,7 @@ constexpr tn_time RETRY_NS = 100 * TN_MILLISECOND;
 struct tn__watch_request {
     struct tn__channel *channel;
     struct tn__page_reading reading;
-    json_t *refusal;
+    struct tn__call_answer refusal; /* of the first read, for a watch that `gives_up` */
     tn_time begun_at;
 };
 
@@ -41,16 +41,16 @@ static void stop_request(struct tn_watch *watch)
         tn__repeated_stop(&request->reading.repeated);
         request->channel->caller.on_warning = watch->client->channels.settings.on_warning;
         tn__channels_return(request->channel);
-        json_decref(request->refusal);
+        json_decref(request->refusal.json);
         free(request);
         watch->request = nullptr;
     }
 }
 
 /* The reader gets the error after the batches. */
-static int report_with_code(struct tn_watch *watch, int error, const char *code, const char *why,
-                            json_t *refusal)
+static int report(struct tn_watch *watch, int error, const char *why, json_t *refusal)
 {
+    const char *code = watch->request != nullptr ? watch->request->reading.repeated.code : "";
     json_t *text = json_string_nocheck(why);
     lock_streams(watch);
     json_decref(watch->why);
@@ -66,21 +66,6 @@ static int report_with_code(struct tn_watch *watch, int error, const char *code,
     bool goes_on = error == TN_ERROR_COMPACTED && !watch->options.skips_list;
     watch->state = goes_on ? TN_WATCH_TASK_REPORTS : TN_WATCH_TASK_ENDED;
     return TN_OK;
-}
-
-/* A refused login is also the result of the watches that have waited for their turn meanwhile. They
- * would repeat that login one by one, and each try costs a member a slow hash. */
-static int report(struct tn_watch *watch, int error, const char *why, json_t *refusal)
-{
-    const char *code = watch->request != nullptr ? watch->request->reading.repeated.code : "";
-    struct tn__streams *streams = watch->client->streams;
-    while (error == TN_ERROR_DENIED && strcmp(code, "unauthorized") == 0 &&
-           !TAILQ_EMPTY(&streams->turns)) {
-        struct tn__task *waiting = TAILQ_FIRST(&streams->turns)->task;
-        (void)report_with_code(waiting->context, error, code, why, refusal);
-        tn__task_wake(waiting);
-    }
-    return report_with_code(watch, error, code, why, refusal);
 }
 
 static int report_shortage(struct tn_watch *watch)
@@ -190,7 +175,7 @@ static void start_read(struct tn_watch *watch)
                                json_incref(watch->subscriber.range))};
     tn__repeated_start(&request->reading.repeated, request->channel, &count,
                        watch->options.gives_up ? request->channel->caller.timeout : TN_TIME_NEVER);
-    request->reading.repeated.refusal = &request->refusal;
+    request->channel->refusal = watch->options.gives_up ? &request->refusal : nullptr;
 }
 
 static int step_read(struct tn_watch *watch)
@@ -211,8 +196,9 @@ static int step_read(struct tn_watch *watch)
     if (result != TN_OK) {
         return result == TN_PENDING
                    ? result
-                   : report(watch, result, request->reading.repeated.why, request->refusal);
+                   : report(watch, result, request->reading.repeated.why, request->refusal.json);
     }
+    request->channel->refusal = nullptr;
     struct tn__watcher *watcher = &watch->subscriber.watcher;
     if (watcher->reported == 0) {
         watcher->reported = tn__json_revision(answer);

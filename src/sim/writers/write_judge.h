@@ -111,7 +111,7 @@ void tn__write_judge_end(struct tn__write_judge *judge, uint32_t mark, enum tn__
 /* Was the session opened while authentication was on? Other sessions belong to no user. */
 bool tn__write_judge_is_private(const struct tn__write_judge *judge, struct tn__span session);
 
-/* What a client makes of the end of a call, as in client/calls/verdict.c. */
+/* What a client makes of the end of a call, as in client/http/verdict.c. */
 enum tn__write_outcome tn__write_outcome_of(const struct tn__world_parcel *end);
 
 #endif

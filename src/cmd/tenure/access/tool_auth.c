@@ -183,6 +183,7 @@ static struct login *attach_login(struct tn__tool *tool, const char *user)
         tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
         return NULL;
     }
+    pthread_mutex_init(&login->http.mutex, nullptr);
     login->http.make_request = make_login_request;
     login->http.context = login;
     login->tool = tool;
@@ -218,13 +219,20 @@ void tn__tool_resume_login(struct tn__tool *tool, const char *token)
     if (tool->caller.tls.login != NULL) {
         struct login *login = tool->caller.tls.login->context;
         login->has_failed = strchr(login->user, ':') == NULL;
-        snprintf(login->http.token, sizeof(login->http.token), "%s", token);
+        if (*token != '\0') {
+            (void)tn__http_login_keep(&login->http, token); /* it has been kept before */
+        }
     }
 }
 
 static bool says_auth_is_off(const json_t *answer)
 {
     return tn__reason_of(answer) == TN_REFUSED_AUTH_OFF;
+}
+
+static bool is_needless(const json_t *answer)
+{
+    return tn__reason_makes_login_needless(tn__reason_of(answer));
 }
 
 /* `is_harmless`: may the command go on without a token after this refusal? */
@@ -265,7 +273,7 @@ int tn__tool_login(struct tn__tool *tool, const char *option)
 
 int tn__tool_log_in_first(struct tn__tool *tool)
 {
-    return tn__caller_must_log_in_first(&tool->caller) ? log_in(tool, "user", tn__login_is_needless)
+    return tn__caller_must_log_in_first(&tool->caller) ? log_in(tool, "user", is_needless)
                                                        : TN_CMD_DONE;
 }
 

@@ -9,7 +9,7 @@
 #include <tenure/limits.h>
 
 #include "common/node_base/lasting.h"
-#include "client/calls/verdict.h"
+#include "client/http/verdict.h"
 #include "cmd/common/cmd_table.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/cluster/tool_changes.h"

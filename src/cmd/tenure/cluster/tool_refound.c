@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "client/calls/verdict.h"
+#include "client/http/verdict.h"
 #include "cmd/tenure/cluster/tool_changes.h"
 #include "cmd/tenure/cluster/tool_refound_job.h"
 #include "common/base/base64.h"

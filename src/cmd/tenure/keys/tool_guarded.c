@@ -223,7 +223,6 @@ static int run_write(struct write *write, struct tn__store_write_plan plan)
         .caller = tool->caller, .channels = &channels, .refusal = &refusal};
     struct tn__task task;
     tn__channels_init(&channels);
-    channel.caller.has_logged_in = true;
     plan.channel = &channel;
     tn__store_write_start(&write->machine, &plan);
     tn__task_init(&task, nullptr, step_write, write);

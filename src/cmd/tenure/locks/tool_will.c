@@ -79,7 +79,6 @@ static void execute(void *context)
     }
     lock->will = NULL;
     tn__lock_client_inherit(&lock->keeper->client, &last->claim);
-    tool->caller.has_logged_in = last->login_token[0] != '\0';
     tn__tool_resume_login(tool, last->login_token);
     tn__keeper_start_release(lock->keeper);
     tn__tool_lock_finish(lock);

@@ -357,14 +357,14 @@ static void a_member_that_serves_is_preferred_to_one_that_only_answers(void **)
 
 static int step_login(struct tn__task *task)
 {
-    return tn__login_step(task->context, task, &answer);
+    return tn__ask_step(task->context, task, &answer);
 }
 
 static int log_in(void)
 {
     struct tn__ask ask;
     struct tn__task task;
-    tn__login_start(&ask, &caller, &caller.nodes[0], IN(1000));
+    tn__login_start(&ask, &caller.nodes[0], IN(1000));
     tn__task_init(&task, nullptr, step_login, &ask);
     return tn__task_run(&task);
 }
@@ -380,24 +380,23 @@ static void a_login_replaces_the_token_or_finds_that_none_is_needed(void **)
         {"200 {'token':'new'}", TN_OK, 200, "new"},
         {AUTH_OFF, TN_OK, 200, ""},
         {OWN_ERROR(404, "not_found"), TN_OK, 200, ""},
-        {BAD_PASSWORD, TN_OK, 400, ""},
-        {"200 not JSON", TN_ERROR_MALFORMED, 200, ""},
-        {"200 {}", TN_ERROR_MALFORMED, 200, ""},
-        {"200 {'token':'a\\n'}", TN_ERROR_MALFORMED, 200, ""},
+        {BAD_PASSWORD, TN_OK, 400, "old"},
+        {"200 not JSON", TN_ERROR_MALFORMED, 0, "old"},
+        {"200 {}", TN_ERROR_MALFORMED, 0, "old"},
+        {"200 {'token':'a\\n'}", TN_ERROR_MALFORMED, 0, "old"},
     };
     open_caller("ab");
     give_user();
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         assert_true(tn__http_login_keep(&login, "old"));
+        tn__login_reject(&login.state, login.state.generation);
         SERVE("a " LOGIN, rows[i].answer);
         assert_int_equal(log_in(), rows[i].result);
         assert_int_equal(answer.status, rows[i].status);
         assert_string_equal(tn__http_token(&caller.nodes[1]), rows[i].token);
         assert_int_equal(tn__is_refusal(200, answer.json) || json_object_size(answer.json) > 1,
                          i == 3);
-        assert_matches(caller.nodes[0].why, i > 4    ? "*without a usable token"
-                                            : i == 4 ? "*like a member*"
-                                                     : "");
+        assert_matches(caller.nodes[0].why, i >= 4 ? "*without a usable token" : "");
         json_decref(answer.json);
     }
 }

@@ -174,15 +174,12 @@ static void a_lock_gets_the_fresh_token_of_a_shared_request(void **)
     REOPEN("endpoints=a:1", "user=ann:secret");
     struct tn__channel *of_lock = tn__channels_take(&client->channels);
     assert_true(tn__http_login_keep(of_lock->caller.tls.login, "old"));
-    tn__channel_share(of_lock);
     SERVE("a" LEASES KEEP(1) " token=old",
           "RAW HTTP/1.1 200 OK\r\nTenure-Token: fresh\r\nContent-Length: 32\r\n\r\n"
           "{'result':{'ID':'1','TTL':'10'}}");
     plan(lease(1), 10, 1000, 0);
     expect(LIST("200 10 sent at 10;"));
-    tn__channel_share(of_lock);
     assert_string_equal(of_lock->caller.tls.login->token, "fresh");
-    assert_string_equal(client->channels.token, "fresh");
     tn__channels_return(of_lock);
 }
 

@@ -354,7 +354,7 @@ static char *make_login(void *password)
 
 static void give_login(void)
 {
-    login = (struct tn__http_login){make_login, &login, .token = "old"};
+    login = (struct tn__http_login){.make_request = make_login, .context = &login, .token = "old"};
     http.tls.login = &login;
 }
 

@@ -294,14 +294,14 @@ static void the_last_attempt_to_connect_does_not_hide_why_the_others_failed(void
 static void a_watch_with_a_login_keeps_its_token_fresh(void **)
 {
     open_client("endpoints=a:1", "user=ann:secret");
-    memcpy(client->channels.token, "old", sizeof("old"));
+    assert_true(tn__http_login_keep(&client->channels.login, "old"));
     SERVE("a " WATCH_FROM(6) " token=old", "RAW HTTP/1.1 200 OK\r\nTenure-Token-Ttl: 2\r\n\r\n");
     SERVE("+500 a GET /livez token=old",
           "RAW HTTP/1.1 200 OK\r\nTenure-Token: new\r\nContent-Length: 0\r\n\r\n");
     SERVE("+500 a GET /livez token=new", "200 ok");
     start_unread();
     pass_time(1200);
-    assert_string_equal(client->channels.token, "new");
+    assert_string_equal(client->channels.login.token, "new");
 }
 
 static void streams_share_the_latest_read_of_their_endpoint(void **)

@@ -146,7 +146,7 @@ static void a_client_logs_in_once_and_again_when_the_users_change(void **)
     SERVE("a " LOGIN, BAD_PASSWORD);
     FAILS(get(0), DENIED, "*authentication failed");
     SERVE("a " LOGIN, "200 {}");
-    FAILS(get(0), DENIED, "the server answers the login without a usable token");
+    FAILS(get(0), TIMEOUT, "a:1 answers a login without a usable token");
     SERVE("a " LOGIN, "HANG");
     FAILS(put(0), TIMEOUT, "*");
 }

@@ -11,12 +11,18 @@
 #include <tenure/error.h>
 
 #include "server/api/port/api.h"
-#include "client/calls/verdict.h"
+#include "client/http/verdict.h"
 #include "server/etcd/errors.h"
 
 #define FINAL TN_ANSWER_FINAL
 #define NOT_DONE TN_ANSWER_NOT_DONE
 #define ASK_ANOTHER TN_ANSWER_ASK_ANOTHER
+
+static bool is_foreign(const char *path, int status, const json_t *answer)
+{
+    const struct tn__answer_fields fields = tn__answer_decode(status, answer);
+    return tn__answer_is_foreign(path, &fields);
+}
 
 /* The rows have ' in place of the quotes of JSON. */
 static json_t *load(const char *row)
@@ -127,15 +133,15 @@ static void no_error_of_a_member_is_foreign(void **)
         TN_API_ERROR_TABLE(OWN_ROW)};
     for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++) {
         json_t *body = json_pack("{s:s}", "error", own[i].name);
-        assert_false(tn__is_foreign_answer("/v1/acquire", own[i].status, body));
-        assert_true(tn__is_foreign_answer("/v1/acquire", 502, body));
-        assert_true(tn__is_foreign_answer("/v3/kv/txn", 504, body));
+        assert_false(is_foreign("/v1/acquire", own[i].status, body));
+        assert_true(is_foreign("/v1/acquire", 502, body));
+        assert_true(is_foreign("/v3/kv/txn", 504, body));
         json_decref(body);
     }
     for (uint32_t code = 1; code <= 16; code++) {
         json_t *body = json_pack("{s:i}", "code", (int)code);
-        assert_false(tn__is_foreign_answer("/v3/kv/txn", tn__etcd_code_http(code), body));
-        assert_true(tn__is_foreign_answer("/v3/kv/txn", 502, body));
+        assert_false(is_foreign("/v3/kv/txn", tn__etcd_code_http(code), body));
+        assert_true(is_foreign("/v3/kv/txn", 502, body));
         json_decref(body);
     }
 }
@@ -157,7 +163,7 @@ static void a_foreign_answer_is_described_by_its_status(void **)
         struct tn__text text;
         json_t *body = rows[i].body != NULL ? load(rows[i].body) : NULL;
         tn__text_init(&text, bytes, sizeof(bytes));
-        assert_true(tn__is_foreign_answer("/v3/kv/range", rows[i].status, body));
+        assert_true(is_foreign("/v3/kv/range", rows[i].status, body));
         tn__describe_foreign_answer(rows[i].status, body, &text);
         assert_memory_equal(bytes, rows[i].start, strlen(rows[i].start));
         json_decref(body);

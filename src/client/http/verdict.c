@@ -1,5 +1,5 @@
 /* See verdict.h. */
-#include "client/calls/verdict.h"
+#include "client/http/verdict.h"
 
 #include <string.h>
 
@@ -41,12 +41,6 @@ bool tn__is_refusal(int status, const json_t *answer)
 {
     return tn__answer_is_refusal(&(struct tn__answer_fields){
         .status = status, .has_error = json_object_get(answer, "error") != nullptr});
-}
-
-bool tn__is_foreign_answer(const char *path, int status, const json_t *answer)
-{
-    const struct tn__answer_fields fields = tn__answer_decode(status, answer);
-    return tn__answer_is_foreign(path, &fields);
 }
 
 void tn__describe_foreign_answer(int status, const json_t *answer, struct tn__text *text)

@@ -16,10 +16,7 @@ const json_t *tn__error_in(const json_t *answer);
 /* Is the answer an error? A stream can have one after the HTTP status 200. */
 bool tn__is_refusal(int status, const json_t *answer);
 
-/* Is this whole answer to a request for `path` not from tenured or etcd? `answer` may be NULL. */
-bool tn__is_foreign_answer(const char *path, int status, const json_t *answer);
-
-/* Append what follows the endpoint in a sentence about such an answer. It names the status. */
+/* Append what follows the endpoint in a sentence about a foreign answer. It names the status. */
 void tn__describe_foreign_answer(int status, const json_t *answer, struct tn__text *text);
 
 /* The sentence of a refusal, for people. */
