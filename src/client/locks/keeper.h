@@ -11,6 +11,7 @@
 
 #include "client/calls/renewals.h"
 #include "client/locks/exchange.h"
+#include "client/protocol/waiter_stream.h"
 #include "client/locks/queue.h"
 
 /* The limit of a wait is a time, TN_TIME_NEVER, or this: ask once, and take what is free. */
@@ -61,7 +62,7 @@ struct tn__waiters {
 
 /* Of the present watch. All zero: it is not to be shared. */
 struct tn__keeper_sharing {
-    tn_time begins_at;
+    struct tn__waiter_stream decisions;
     bool needs_loop; /* the program is to move the task there */
     bool is_counted; /* in `own_streams_count` */
     struct tn__deletion_wait *wait;

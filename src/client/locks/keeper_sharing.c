@@ -1,25 +1,11 @@
-/* How the waiter of a durable lock comes to watch its blockers on the client's shared streams
- * (client/keys/deletion_wait.h): see keeper_internal.h.
- *
- *                    a moment             the member has created its watchers
- *     its own stream ---------> both ----------------------------------------> only the shared one
- *
- * A short wait is fastest on its own stream, which the member ends with the deletion. So it needs
- * no switch of threads, and leaves its connection to the next wait. But only so many waiters have
- * such a stream at once. The others begin on the shared one. Both streams begin at the revision of
- * the queue, so none misses a deletion. */
+/* The host of client/protocol/waiter_stream.h, on the client's shared streams
+ * (client/keys/deletion_wait.h): see keeper_internal.h. */
 #include <stdio.h>
 
 #include "client/keys/deletion_wait.h"
 #include "client/locks/keeper_internal.h"
 #include "client/loop/loop.h"
 #include "common/os/clock.h"
-
-constexpr tn_time MOMENT_NS = 250 * TN_MILLISECOND;
-constexpr unsigned OWN_STREAMS_MAX = 32;
-
-/* After a fault of the shared streams, for a waiter that still has its own. */
-constexpr tn_time RETRY_NS = 5 * TN_SECOND;
 
 static void uncount_own_stream(struct tn__keeper *keeper)
 {
@@ -36,19 +22,21 @@ bool tn__keeper_plan_sharing(struct tn__keeper *keeper, const struct tn__task *t
         keeper->client.durable.turn.watched > TN_KEEPER_WATCHERS_MAX) {
         return false;
     }
-    bool is_crowded = atomic_fetch_add(&waiters->own_streams_count, 1) >= OWN_STREAMS_MAX &&
-                      tn__loop_start(task->loop) == 0;
+    uint32_t own_count = atomic_fetch_add(&waiters->own_streams_count, 1);
+    struct tn__waiter_stream *decisions = &keeper->sharing.decisions;
     keeper->sharing.is_counted = true;
-    keeper->sharing.begins_at = tn__clock_now() + (is_crowded ? 0 : MOMENT_NS);
-    if (is_crowded) {
+    *decisions = tn__waiter_stream_begin(own_count, tn__clock_now());
+    if (decisions->state == TN_WAITER_SHARED && tn__loop_start(task->loop) != 0) {
+        *decisions = tn__waiter_stream_begin(0, tn__clock_now()); /* sharing needs the loop */
+    } else if (decisions->state == TN_WAITER_SHARED) {
         uncount_own_stream(keeper);
     }
-    return is_crowded;
+    return decisions->state == TN_WAITER_SHARED;
 }
 
-/* Errors: as tn__deletion_wait_poll(). */
-static int poll_shared(struct tn__keeper *keeper, struct tn__task *task,
-                       char why[TN_HTTP_WHY_BYTES])
+/* A fault sets `why`. */
+static enum tn__waiter_news poll_shared(struct tn__keeper *keeper, struct tn__task *task,
+                                        char why[TN_HTTP_WHY_BYTES])
 {
     struct tn__keeper_sharing *sharing = &keeper->sharing;
     if (sharing->wait == nullptr) {
@@ -60,40 +48,45 @@ static int poll_shared(struct tn__keeper *keeper, struct tn__task *task,
     }
     if (sharing->wait == nullptr) {
         (void)snprintf(why, TN_HTTP_WHY_BYTES, "out of memory, or too many open files");
-        return TN_ERROR_CLOSED;
+        return TN_WAITER_GOT_FAULT;
     }
-    return tn__deletion_wait_poll(sharing->wait, why);
+    int result = tn__deletion_wait_poll(sharing->wait, why);
+    if (result == TN_ERROR_REFUSED) {
+        atomic_store(&keeper->waiters->may_share, false);
+        return TN_WAITER_GOT_NO_SHARING;
+    }
+    return result == TN_OK                              ? TN_WAITER_GOT_DELETION
+           : result != TN_PENDING                       ? TN_WAITER_GOT_FAULT
+           : tn__deletion_wait_has_begun(sharing->wait) ? TN_WAITER_GOT_CREATED
+                                                        : TN_WAITER_GOT_NOTHING;
 }
 
-/* A waiter whose server does not share streams reads the queue again, and then opens its own. */
 int tn__keeper_listen_to_shared(struct tn__keeper *keeper, struct tn__task *task)
 {
     struct tn__keeper_sharing *sharing = &keeper->sharing;
-    if (sharing->begins_at == 0 || tn__task_pause(task, sharing->begins_at) != TN_OK) {
-        return TN_PENDING;
-    }
-    sharing->needs_loop = !tn__task_is_in_loop(task);
+    struct tn__waiter_stream *decisions = &sharing->decisions;
     char why[TN_HTTP_WHY_BYTES];
-    int result = sharing->needs_loop ? TN_PENDING : poll_shared(keeper, task, why);
-    if (result == TN_PENDING) {
-        if (sharing->wait != nullptr && tn__deletion_wait_has_begun(sharing->wait)) {
-            tn__keeper_close_own_stream(keeper);
-            uncount_own_stream(keeper);
-        }
-        return result;
+    enum tn__waiter_step step = TN_WAITER_DO_LISTEN;
+    if (!task->is_cancelled && tn__waiter_stream_shares(decisions, tn__clock_now())) {
+        sharing->needs_loop = !tn__task_is_in_loop(task);
+        enum tn__waiter_news news =
+            sharing->needs_loop ? TN_WAITER_GOT_NOTHING : poll_shared(keeper, task, why);
+        step = tn__waiter_stream_report(decisions, news, tn__clock_now());
     }
-    tn__deletion_wait_close(sharing->wait);
-    sharing->wait = nullptr;
-    sharing->begins_at = result == TN_ERROR_CLOSED ? tn__clock_now() + RETRY_NS : 0;
-    if (result == TN_ERROR_REFUSED) {
-        atomic_store(&keeper->waiters->may_share, false);
+    if (step == TN_WAITER_DO_CLOSE_OWN) {
+        tn__keeper_close_own_stream(keeper);
+        uncount_own_stream(keeper);
+    } else if (step != TN_WAITER_DO_LISTEN) {
+        tn__deletion_wait_close(sharing->wait);
+        sharing->wait = nullptr;
     }
-    if (result != TN_OK && keeper->stream.http != nullptr) {
-        return result == TN_ERROR_CLOSED ? tn__task_limit(task, sharing->begins_at) : TN_PENDING;
+    if (step != TN_WAITER_DO_READ_QUEUE && step != TN_WAITER_DO_REPORT_FAULT) {
+        bool awaits_moment = decisions->state == TN_WAITER_OWN && !task->is_cancelled;
+        return tn__task_limit(task, awaits_moment ? decisions->shares_at : TN_TIME_NEVER);
     }
     keeper->exchange.event.is_of_stream = true;
     keeper->exchange.event.kind = TN_LOCK_GOT_DELETED;
-    if (result == TN_ERROR_CLOSED) {
+    if (step == TN_WAITER_DO_REPORT_FAULT) {
         tn__exchange_fail(&keeper->exchange, TN_LOCK_GOT_CLOSED, "", "%s", why);
     }
     return TN_OK;
