@@ -48,62 +48,11 @@ bool tn__is_store_write(const char *path)
 
 /* ---- Replies --------------------------------------------------------------------------------- */
 
-static enum tn__write_outcome classify_refusal(const struct tn__send *send,
-                                               const struct reply *reply)
-{
-    enum tn__answer_reason reason = tn__reason_of(reply->answer.json);
-    if (reason == TN_REFUSED_SESSION_ENDED) {
-        return TN_WRITE_GOT_SESSION_ENDED;
-    }
-    if (reason == TN_REFUSED_LEASE_NOT_FOUND || reason == TN_REFUSED_COVERS_LOCK) {
-        return TN_WRITE_GOT_NO_LEASE;
-    }
-    return tn__reason_needs_login(reason) && send->may_log_in ? TN_WRITE_GOT_LOGIN_NEEDED
-                                                              : TN_WRITE_GOT_FINAL_REFUSAL;
-}
-
-/* The alarms NOSPACE and CORRUPT hold for all members, and may be stored as a number's result. A
- * refusal with a cause only borrows their text. */
-static bool is_alarm(const json_t *answer)
-{
-    enum tn__answer_reason reason = tn__reason_of(answer);
-    return (reason == TN_REFUSED_NO_SPACE || reason == TN_REFUSED_CORRUPT) &&
-           json_object_get(answer, "cause") == NULL;
-}
-
-/* A proxy would refuse each copy alike. The four other statuses may pass. */
-static bool is_refusal_of_proxy(const struct reply *reply)
-{
-    int status = reply->answer.status;
-    return reply->result == TN_ERROR_MALFORMED && status / 100 == 4 && status != 401 &&
-           status != 404 && status != 408 && status != 429;
-}
-
 static enum tn__write_outcome classify(const struct tn__send *send, const struct reply *reply)
 {
     const struct tn__call_answer *answer = &reply->answer;
-    if (reply->result == TN_ERROR_CANCELLED) {
-        return TN_WRITE_GOT_CANCELLED;
-    }
-    if (answer->sent == 0) {
-        return TN_WRITE_GOT_NEVER_SENT;
-    }
-    if (answer->status == 501 ||
-        (answer->status == 404 && tn__reason_of(answer->json) != TN_REFUSED_LEASE_NOT_FOUND)) {
-        return TN_WRITE_GOT_NO_PATH;
-    }
-    if (is_refusal_of_proxy(reply)) {
-        return TN_WRITE_GOT_FINAL_REFUSAL;
-    }
-    switch (tn__verdict_of(reply->result, answer->status, answer->json)) {
-    case TN_ANSWER_NOT_DONE:
-        return is_alarm(answer->json) ? TN_WRITE_GOT_FINAL_REFUSAL : TN_WRITE_GOT_PASSING_REFUSAL;
-    case TN_ANSWER_ASK_ANOTHER:
-        return TN_WRITE_GOT_SILENCE;
-    default:
-        return tn__is_refusal(answer->status, answer->json) ? classify_refusal(send, reply)
-                                                            : TN_WRITE_GOT_RESULT;
-    }
+    const struct tn__answer_fields fields = tn__answer_decode(answer->status, answer->json);
+    return tn__write_outcome_of(reply->result, answer->sent != 0, &fields, send->may_log_in);
 }
 
 /* Keep only the words of a reply. As an answer, it would say something false about the write. */
@@ -234,7 +183,7 @@ static enum tn__write_step take_copy(struct tn__send *send, struct reply reply)
     enum tn__write_step step = report(send, outcome);
     if (step == TN_WRITE_DO_PROBE || step == TN_WRITE_DO_LOG_IN) {
         json_decref(reply.answer.json);
-    } else if (is_refusal_of_proxy(&reply)) {
+    } else if (tn__write_is_refused_by_proxy(reply.result, reply.answer.status)) {
         end_with_error(send, &reply,
                        reply.answer.status == 413 ? TN_ERROR_TOO_LARGE : TN_ERROR_DENIED);
     } else if (is_first && outcome == TN_WRITE_GOT_SESSION_ENDED) {

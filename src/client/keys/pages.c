@@ -2,23 +2,10 @@
 #include "client/keys/pages.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/base/numbers.h"
 #include "common/json/json_load.h"
 #include "common/os/clock.h"
-
-static json_int_t next_limit(const struct tn__page *page, const json_t *answer)
-{
-    const json_t *pair;
-    size_t i;
-    size_t bytes = page->taken_bytes;
-    json_array_foreach(json_object_get(answer, "kvs"), i, pair)
-    {
-        bytes += strlen(tn__json_text(pair, "key", "")) + strlen(tn__json_text(pair, "value", ""));
-    }
-    return tn__page_size_next(page->limit, bytes, page->is_small);
-}
 
 json_t *tn__page_request(const struct tn__page *page)
 {
@@ -118,13 +105,20 @@ void tn__page_attempt_stop(struct tn__page_attempt *attempt)
 bool tn__page_turn(struct tn__page *page, const json_t *answer)
 {
     const json_t *pairs = json_object_get(answer, "kvs");
-    bool has_more = tn__json_flag(answer, "more");
+    struct tn__page_answer got = {.revision = tn__json_revision(answer),
+                                  .bytes = page->taken_bytes,
+                                  .has_more = tn__json_flag(answer, "more")};
     bool is_empty = json_array_size(pairs) == 0 && page->taken_bytes == 0;
     for (size_t i = 0; i < json_array_size(pairs); i++) {
-        pass_on(page, json_array_get(pairs, i));
+        json_t *pair = json_array_get(pairs, i);
+        got.bytes += json_string_length(json_object_get(pair, "key")) +
+                     json_string_length(json_object_get(pair, "value"));
+        pass_on(page, pair);
     }
-    page->revision = page->revision != 0 ? page->revision : tn__json_revision(answer);
-    page->limit = has_more ? next_limit(page, answer) : 0;
+    const struct tn__page_plan next =
+        tn__page_next((struct tn__page_plan){page->revision, page->limit}, got, page->is_small);
+    page->revision = next.revision;
+    page->limit = next.limit;
     page->taken_bytes = 0;
-    return !(is_empty && has_more);
+    return !(is_empty && got.has_more);
 }

@@ -48,16 +48,14 @@ bool tn__exchange_result(struct tn__exchange *exchange, int result)
     return result == TN_OK;
 }
 
-/* Some final answers end only one attempt. The next one gets a new lease, or logs in again: the
- * server has accepted the password, but has refused the new token at once (client_http.h). */
+/* After a 401 the next attempt logs in again: the server has accepted the password, but has refused
+ * the new token at once (client_http.h). */
 static bool may_retry(const struct tn__exchange *exchange)
 {
     const struct tn__call_answer *answer = &exchange->answer;
-    enum tn__answer_reason reason = tn__reason_of(answer->json);
+    const struct tn__answer_fields fields = tn__answer_decode(answer->status, answer->json);
     int64_t status = tn__json_number(tn__error_in(answer->json), "http_code", answer->status);
-    return tn__verdict_of(TN_OK, answer->status, answer->json) != TN_ANSWER_FINAL ||
-           reason == TN_REFUSED_LEASE_NOT_FOUND || reason == TN_REFUSED_LEASE_EXISTS ||
-           (status == 401 && exchange->node->has_sent_token);
+    return !tn__answer_ends_lock(&fields) || (status == 401 && exchange->node->has_sent_token);
 }
 
 void tn__exchange_refusal(struct tn__exchange *exchange)

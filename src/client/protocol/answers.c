@@ -267,3 +267,10 @@ int tn__answer_error(const struct tn__answer_fields *answer)
     }
     return judge_refusal(answer) == TN_ANSWER_FINAL ? TN_ERROR_DENIED : TN_ERROR_TIMEOUT;
 }
+
+bool tn__answer_ends_lock(const struct tn__answer_fields *answer)
+{
+    enum tn__answer_reason reason = tn__answer_reason_of(answer);
+    return tn__answer_verdict_of(TN_OK, answer) == TN_ANSWER_FINAL &&
+           reason != TN_REFUSED_LEASE_NOT_FOUND && reason != TN_REFUSED_LEASE_EXISTS;
+}

@@ -88,6 +88,10 @@ enum tn__answer_verdict tn__answer_verdict_of(int result, const struct tn__answe
 /* The error of tenure/client.h for a refusal. TN_ERROR_TIMEOUT: another round may succeed. */
 [[nodiscard]] int tn__answer_error(const struct tn__answer_fields *answer);
 
+/* Is this refusal of a lock's request final? Some final answers end only one attempt, because the
+ * next one gets a new lease. */
+bool tn__answer_ends_lock(const struct tn__answer_fields *answer);
+
 /* Would a new login remove this reason? */
 static inline bool tn__reason_needs_login(enum tn__answer_reason reason)
 {

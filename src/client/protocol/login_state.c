@@ -11,7 +11,7 @@ constexpr uint64_t LOGIN_HOLD_DOUBLINGS = 4;
 
 void tn__login_reject(struct tn__login_state *state, uint64_t generation)
 {
-    if (state->phase == TN_LOGIN_ACCEPTED && generation == state->generation) { /* U1 */
+    if (state->phase == TN_LOGIN_ACCEPTED && generation == state->generation) { /* E1 */
         state->phase = TN_LOGIN_LACKING;
     }
 }
@@ -25,7 +25,7 @@ void tn__login_accept(struct tn__login_state *state)
 
 bool tn__login_refresh(struct tn__login_state *state, uint64_t generation)
 {
-    bool is_present = generation == state->generation; /* U1 */
+    bool is_present = generation == state->generation; /* E1 */
     if (is_present) {
         tn__login_accept(state);
     }
@@ -50,11 +50,11 @@ enum tn__login_step tn__login_ask(struct tn__login_state *state, struct tn__logi
         return TN_LOGIN_DO_USE_TOKEN;
     }
     if (state->refusals_count > request->refusals_count ||
-        (state->phase == TN_LOGIN_REFUSED && now < state->hold_end)) { /* U4 */
+        (state->phase == TN_LOGIN_REFUSED && now < state->hold_end)) { /* E4 */
         return TN_LOGIN_DO_TAKE_REFUSAL;
     }
     request->ask_at = tn__smaller(state->begun_at + request->patience_ns, request->wait_end);
-    if (state->phase == TN_LOGIN_RUNS && now < request->ask_at) { /* U2, U3 */
+    if (state->phase == TN_LOGIN_RUNS && now < request->ask_at) { /* E2, E3 */
         return TN_LOGIN_DO_WAIT;
     }
     state->phase = TN_LOGIN_RUNS;
@@ -72,7 +72,7 @@ enum tn__login_outcome tn__login_outcome_of(const struct tn__answer_fields *answ
                                                        : TN_LOGIN_GOT_FAILURE;
 }
 
-/* After this many refusals in a row (U4). */
+/* After this many refusals in a row (E4). */
 static tn_time login_hold_ns(uint64_t count)
 {
     uint64_t doublings = tn__smaller(count - 2, LOGIN_HOLD_DOUBLINGS);

@@ -13,13 +13,13 @@
  * generation that it has sent. Then it asks how to go on, as does a request that needs a login in
  * advance.
  *
- * inv.U1  Only news about the present generation changes the state. So a request that was slow
+ * inv.E1  Only news about the present generation changes the state. So a request that was slow
  *         causes no second login, and brings no old token back.
- * inv.U2  While a login runs, other requests wait for its result. After the *patience* of one of
+ * inv.E2  While a login runs, other requests wait for its result. After the *patience* of one of
  *         them, which is a quarter of its time and a second at most, that one logs in, too. The
  *         others then wait for the new login, because the first endpoint may hang.
- * inv.U3  No request waits for longer than twice its patience. Then it logs in itself.
- * inv.U4  A refused password is the result of the requests that have waited for it, and of those
+ * inv.E3  No request waits for longer than twice its patience. Then it logs in itself.
+ * inv.E4  A refused password is the result of the requests that have waited for it, and of those
  *         that ask within its *hold*. The first refusal has no hold, so that a program can repair
  *         the password and go on at once. With further ones it grows to TN_LOGIN_HOLD_NS_MAX.
  *
@@ -54,7 +54,7 @@ struct tn__login_state {
 /* A request that needs a login. */
 struct tn__login_request {
     tn_time patience_ns;
-    tn_time wait_end;        /* U3 */
+    tn_time wait_end;        /* E3 */
     tn_time ask_at;          /* after TN_LOGIN_DO_WAIT */
     uint64_t refusals_count; /* of the state, when the request has begun */
     uint64_t login;          /* the number of its own login, while that runs; else 0 */

@@ -26,6 +26,14 @@ int64_t tn__page_size_next(int64_t limit, size_t bytes, bool is_small)
     return next < 1 ? 1 : next > sizes->pairs_max ? sizes->pairs_max : next;
 }
 
+struct tn__page_plan tn__page_next(struct tn__page_plan plan, struct tn__page_answer answer,
+                                   bool is_small)
+{
+    return (struct tn__page_plan){
+        .revision = plan.revision != 0 ? plan.revision : answer.revision,
+        .limit = answer.has_more ? tn__page_size_next(plan.limit, answer.bytes, is_small) : 0};
+}
+
 int64_t tn__page_size_after_failure(int64_t limit, bool was_too_large, bool is_small)
 {
     return is_small && !was_too_large ? 1 : (limit + PAGE_DIVISOR - 1) / PAGE_DIVISOR;

@@ -1,4 +1,4 @@
-/* How many pairs a client asks for in each page of a range.
+/* Which page of a range a client asks for next, and with how many pairs.
  *
  * For each answer the server counts all keys that follow, so few long answers are much faster than
  * many short ones. Their length grows until they have a few megabytes. But the client's loop reads
@@ -19,6 +19,22 @@ size_t tn__page_size_bytes_max(bool is_small);
 
 /* After a page that was requested with `limit`, and has had so many bytes. */
 int64_t tn__page_size_next(int64_t limit, size_t bytes, bool is_small);
+
+/* The request for a page. It begins after the last key that has come. */
+struct tn__page_plan {
+    int64_t revision; /* 0: the present one */
+    int64_t limit;    /* of pairs; 0: the last page has been read */
+};
+
+struct tn__page_answer {
+    int64_t revision; /* of the store, which may be newer than the page */
+    size_t bytes;
+    bool has_more;
+};
+
+/* The page after this one. All pages have the revision of the first, so they show one state. */
+struct tn__page_plan tn__page_next(struct tn__page_plan plan, struct tn__page_answer answer,
+                                   bool is_small);
 
 /* Each failure lowers the limit, because a long page can also cause a time-out, or a refusal by
  * etcd's gateway. Unless the page `was_too_large`, it is then read in rounds, without the bound. */

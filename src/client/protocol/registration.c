@@ -5,6 +5,10 @@
  * watch would repair the key sooner, but reads would still be needed to notice a restore. */
 #include "client/protocol/registration.h"
 
+#include <string.h>
+
+#include <tenure/error.h>
+
 #include "client/protocol/renewal_grid.h"
 #include "common/base/assert.h"
 #include "common/base/numbers.h"
@@ -287,5 +291,25 @@ enum tn__registration_step tn__registration_report(struct tn__registration *regi
         return registration_in_close(registration, outcome);
     default:
         return registration_in_check(registration, outcome, now);
+    }
+}
+
+enum tn__registration_outcome tn__registration_outcome_of(int error, const char *code)
+{
+    switch (error) {
+    case TN_ERROR_NOT_FOUND:
+        return TN_REGISTRATION_GOT_NO_LEASE;
+    case TN_ERROR_CONFLICT:
+        return TN_REGISTRATION_GOT_CONFLICT;
+    case TN_ERROR_DENIED:
+        return strcmp(code, "forbidden") == 0 || strcmp(code, "unauthorized") == 0
+                   ? TN_REGISTRATION_GOT_DENIAL
+                   : TN_REGISTRATION_GOT_REFUSAL;
+    case TN_ERROR_TOO_LARGE:
+        return TN_REGISTRATION_GOT_DENIAL;
+    case TN_ERROR_CANCELLED:
+        return TN_REGISTRATION_GOT_CANCELLED;
+    default:
+        return TN_REGISTRATION_GOT_FAILURE;
     }
 }

@@ -160,4 +160,8 @@ enum tn__registration_step tn__registration_close(struct tn__registration *regis
  * of it to let the lease expire. */
 tn_time tn__registration_round_ns(const struct tn__registration *registration);
 
+/* The outcome of a request that has failed with an error of tenure/client.h. `code` is the API's
+ * name of its refusal, or empty. */
+enum tn__registration_outcome tn__registration_outcome_of(int error, const char *code);
+
 #endif

@@ -138,6 +138,14 @@ static inline bool tn__write_client_is_final(const struct tn__write_client *clie
     return client->is_bound && client->state == TN_WRITE_IDLE;
 }
 
+/* How a request has ended. `result` and `answer` are those of tn__answer_verdict_of(). */
+enum tn__write_outcome tn__write_outcome_of(int result, bool was_sent,
+                                            const struct tn__answer_fields *answer,
+                                            bool may_log_in);
+
+/* Is this a foreign answer that each copy would get? */
+bool tn__write_is_refused_by_proxy(int result, int status);
+
 /* The verdict for the round (round.h) of a turn that has ended with the step `last`. */
 enum tn__answer_verdict tn__write_client_verdict(const struct tn__write_client *client,
                                                  enum tn__write_step last);

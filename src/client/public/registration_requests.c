@@ -167,26 +167,6 @@ static enum tn__registration_outcome judge_answer(struct tn_registration *regist
     }
 }
 
-static enum tn__registration_outcome judge_error(int error, const char *code)
-{
-    switch (error) {
-    case TN_ERROR_NOT_FOUND:
-        return TN_REGISTRATION_GOT_NO_LEASE;
-    case TN_ERROR_CONFLICT:
-        return TN_REGISTRATION_GOT_CONFLICT;
-    case TN_ERROR_DENIED:
-        return strcmp(code, "forbidden") == 0 || strcmp(code, "unauthorized") == 0
-                   ? TN_REGISTRATION_GOT_DENIAL
-                   : TN_REGISTRATION_GOT_REFUSAL;
-    case TN_ERROR_TOO_LARGE:
-        return TN_REGISTRATION_GOT_DENIAL;
-    case TN_ERROR_CANCELLED:
-        return TN_REGISTRATION_GOT_CANCELLED;
-    default:
-        return TN_REGISTRATION_GOT_FAILURE;
-    }
-}
-
 /* Takes `answer`, and then the mutex. The reason of a failed start outlasts its cleanup. */
 static int conclude(struct tn_registration *registration, int error, json_t *answer,
                     const char *code, const char *why)
@@ -194,7 +174,7 @@ static int conclude(struct tn_registration *registration, int error, json_t *ans
     registration->sending = TN_SENDING_NOTHING;
     pthread_mutex_lock(&registration->all->mutex);
     registration->outcome = error == TN_OK ? judge_answer(registration, registration->step, answer)
-                                           : judge_error(error, code);
+                                           : tn__registration_outcome_of(error, code);
     json_decref(answer);
     if (error != TN_OK && registration->decisions.state != TN_REGISTRATION_ABORTING) {
         registration->error = error;

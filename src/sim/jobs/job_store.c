@@ -1,4 +1,5 @@
 /* The requests of jobs at etcd's simulated server, in place of its JSON form. */
+#include "sim/clients/client_answers.h"
 #include "sim/jobs/jobs_internal.h"
 
 #define KEY_BYTES (sizeof(TN_JOBS_LOCK) + TN_DURABLE_SUFFIX_BYTES)
@@ -87,9 +88,12 @@ static void take_parcel(void *context, const struct tn__world_parcel *parcel)
     } else if (parcel->kind == TN_PARCEL_END && parcel->code == 0) {
         event = decode(request);
     } else if (parcel->kind == TN_PARCEL_END) {
+        const struct tn__sim_answer answer = tn__sim_answer_of(parcel);
         bool is_revoked = operation == TN_LOCK_OP_REVOKE &&
-                          tn__world_parcel_error(parcel) == TN_ETCD_ERROR_LEASE_NOT_FOUND;
-        event.kind = is_revoked ? TN_LOCK_GOT_NOT_FOUND : TN_LOCK_GOT_UNAVAILABLE;
+                          tn__answer_reason_of(&answer.fields) == TN_REFUSED_LEASE_NOT_FOUND;
+        event.kind = is_revoked                             ? TN_LOCK_GOT_NOT_FOUND
+                     : tn__answer_ends_lock(&answer.fields) ? TN_LOCK_GOT_REFUSED
+                                                            : TN_LOCK_GOT_UNAVAILABLE;
         event.text = parcel->text;
     }
     tn__job_reply(request, event);

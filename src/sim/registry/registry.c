@@ -18,19 +18,21 @@ static bool is_cut(struct tn__registry *registry)
     return is;
 }
 
-static struct tn__world_stream *send_request(struct tn__registry *registry,
-                                             struct tn__world_stream_options options,
-                                             const void *request)
+static struct tn__world_stream *open_request(struct tn__registry *registry,
+                                             struct tn__world_stream_options options)
 {
     options.delay_ns = registry->options.delay_ns;
     options.late_ns = is_cut(registry) ? tn__registry_below(registry, TN_REGISTRY_LATE_NS) : 0;
     options.share_bytes = TN_ETCD_ARENA_BYTES_MAX;
-    struct tn__world_stream *stream = tn__world_stream_open(registry->world, &options);
+    return tn__world_stream_open(registry->world, &options);
+}
+
+static void send_request(struct tn__world_stream *stream, const void *request)
+{
     const struct tn__etcd_type *type = stream->route->request; /* NULL: it takes many requests */
     tn__world_stream_send(stream, type != NULL ? type : &tn__etcd_lease_keep_alive_request_type,
                           request);
     tn__world_stream_close(stream);
-    return stream;
 }
 
 /* The member notices that late, so a late request may still be executed. */
@@ -45,9 +47,9 @@ void tn__registry_hang_up(struct tn__registry_program *program)
 static void time_out(void *context, uint64_t)
 {
     struct tn__registry_program *program = context;
-    program->is_silent = true;
+    program->answer = tn__sim_answer_of(nullptr);
     tn__registry_hang_up(program);
-    program->done(program, NULL, TN_ETCD_ERROR_NONE);
+    program->done(program, nullptr);
 }
 
 static void take_answer(void *context, const struct tn__world_parcel *parcel)
@@ -58,21 +60,28 @@ static void take_answer(void *context, const struct tn__world_parcel *parcel)
     } else if (!program->loses_answer) {
         bool is_ok = parcel->kind == TN_PARCEL_END && parcel->code == 0;
         tn__registry_hang_up(program);
-        program->done(program, is_ok ? program->response : NULL, tn__world_parcel_error(parcel));
+        program->answer = tn__sim_answer_of(parcel);
+        program->done(program, is_ok ? program->response : nullptr);
     }
+}
+
+void tn__registry_open_call(struct tn__registry_program *program, const char *method,
+                            void (*take)(void *context, const struct tn__world_parcel *parcel))
+{
+    struct tn__registry *registry = program->registry;
+    const struct tn__world_stream_options options = {
+        .process = program->endpoint, .method = method, .take = take, .context = program};
+    program->sent_at = registry->world->now;
+    program->loses_answer = is_cut(registry);
+    program->call = open_request(registry, options);
 }
 
 void tn__registry_call(struct tn__registry_program *program, const char *method,
                        const void *request, tn_time deadline)
 {
-    struct tn__registry *registry = program->registry;
-    const struct tn__world_stream_options options = {
-        .process = program->endpoint, .method = method, .take = take_answer, .context = program};
-    program->sent_at = registry->world->now;
-    program->is_silent = false;
-    program->loses_answer = is_cut(registry);
-    program->call = send_request(registry, options, request);
-    tn__world_plan(registry->world, &program->timer, deadline, time_out, program, 0);
+    tn__registry_open_call(program, method, take_answer);
+    send_request(program->call, request);
+    tn__world_plan(program->registry->world, &program->timer, deadline, time_out, program, 0);
 }
 
 void tn__registry_begin_round(struct tn__registry_program *program, struct tn__round_plan plan)
@@ -81,12 +90,13 @@ void tn__registry_begin_round(struct tn__registry_program *program, struct tn__r
     tn__round_begin(&program->round, &choice, plan, program->registry->world->now);
 }
 
-bool tn__registry_go_on(struct tn__registry_program *program, bool is_served)
+bool tn__registry_go_on(struct tn__registry_program *program)
 {
-    const struct tn__round_attempt attempt = {.verdict = is_served ? TN_ANSWER_FINAL
-                                                                   : TN_ANSWER_ASK_ANOTHER,
-                                              .has_status = !program->is_silent,
-                                              .is_silent = program->is_silent};
+    const struct tn__sim_answer *answer = &program->answer;
+    const struct tn__round_attempt attempt = {
+        .verdict = tn__answer_verdict_of(answer->result, &answer->fields),
+        .has_status = answer->result == TN_OK,
+        .is_silent = answer->result == TN_ERROR_TIMEOUT};
     return tn__round_report(&program->round, attempt, program->registry->world->now) ==
            TN_ROUND_ASK_NEXT;
 }
@@ -110,7 +120,7 @@ static void operate(struct tn__registry *registry, uint32_t process, const char 
 {
     const struct tn__world_stream_options options = {
         .process = process, .method = method, .take = ignore_answer};
-    (void)send_request(registry, options, request);
+    send_request(open_request(registry, options), request);
 }
 
 static void put_without_lease(struct tn__registry *registry, uint32_t process, struct tn__span key)

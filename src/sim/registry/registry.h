@@ -3,13 +3,14 @@
  *
  *   registry.c            the requests of all programs, and what they and an operator do at random
  *   registry_services.c   the host of a registration, as client/public/client_registration.c
+ *   registry_renewals.c   the host of shared renewals, as client/calls/renewals.c
  *   registry_watchers.c   the list and the reader of a watch, as client/public/watch_task.c
  *   registry_streams.c    the host of a client's streams, as client/keys/stream_task.c
  *   registry_judge.c      the rules
  *
  * Three *services* register two keys, so one may be another's successor. They update their values,
  * close, are killed, and start anew. Half of them are withdrawn and offered, as by a health check.
- * Half of them get no description of their lease's keys, as at etcd. Logins fail for a while. An
+ * Half of them get no description of their lease's keys, as at etcd. The others share their renewals. Logins fail for a while. An
  * operator deletes keys, takes their leases away, and revokes leases. Two *clients* each have two
  * *watchers*, which list the keys and follow them. The first client has all endpoints, and the
  * second a load balancer with health checks. At half of the clients, most members do not share
@@ -26,6 +27,7 @@
  *   registry.value    a renewal replaces its read only if the key has had the wanted value since
  *                     that renewal was sent (inv.G6)
  *   registry.closed   after a confirmed close, the key does not have its lease
+ *   watch.list        the pages of a list are the keys of one revision
  *   watch.changes     a watcher gets each change once and in order, and none from a new cluster.
  *                     Its position passes no change that it lacks (W1, W3, W4, W6)
  *   watch.reset       it reports a store that has gone back or is foreign only after a loss (W2)
@@ -72,8 +74,10 @@ enum tn__registry_situation {
     TN_REGISTRY_OVERDUE,  /* a stream is replaced for that reason */
     TN_REGISTRY_BEHIND,   /* a watcher warns while its reader has not taken a delivery */
     TN_REGISTRY_MERGED,
-    TN_REGISTRY_FULL,   /* a watcher has left its stream for that reason */
-    TN_REGISTRY_OUTAGE, /* the trial with a frozen or isolated member */
+    TN_REGISTRY_FULL,    /* a watcher has left its stream for that reason */
+    TN_REGISTRY_BATCHED, /* a request has several renewals */
+    TN_REGISTRY_PAGED,   /* a list has several pages */
+    TN_REGISTRY_OUTAGE,  /* the trial with a frozen or isolated member */
     TN_REGISTRY_SITUATIONS_COUNT,
 };
 

@@ -4,10 +4,13 @@
 
 #include "common/base/numbers.h"
 #include "common/base/random.h"
+#include "client/protocol/page_size.h"
 #include "client/protocol/registration.h"
+#include "client/protocol/renewal_batch.h"
 #include "client/protocol/repetition.h"
 #include "client/protocol/round.h"
 #include "client/protocol/watch_stream.h"
+#include "sim/clients/client_answers.h"
 #include "sim/registry/registry.h"
 #include "sim/world/world_internal.h"
 
@@ -23,23 +26,23 @@
 /* A program with one request at a time: the first field of a service, a watcher and a stream. */
 struct tn__registry_program {
     struct tn__registry *registry;
-    struct tn__round round; /* its choice stays for the next one */
-    uint32_t endpoint;      /* the member that gets the requests */
-    bool is_silent;         /* the last one has timed out */
+    struct tn__round round;       /* its choice stays for the next one */
+    uint32_t endpoint;            /* the member that gets the requests */
+    struct tn__sim_answer answer; /* how the last one has ended */
     struct tn__world_plan timer;
     struct tn__world_stream *call; /* the present or last request */
     tn_time sent_at;
     const void *response;
     bool loses_answer;
-    /* `response` is NULL after a failure, and `error` may name that. */
-    void (*done)(struct tn__registry_program *program, const void *response,
-                 enum tn__etcd_error error);
+    /* `response` is NULL after a failure. */
+    void (*done)(struct tn__registry_program *program, const void *response);
 };
 
 struct tn__registry_service {
     struct tn__registry_program program;
     struct tn__registration decisions;
     enum tn__registration_step step;
+    struct tn__batched batched;
     struct tn__etcd_put_request put; /* the key, the lease and the wanted value */
     bool lacks_login;                /* all requests but renewals are denied, except at rest */
     bool has_lease;                  /* for the judge: the model has it */
@@ -51,6 +54,12 @@ struct tn__registry_service {
     uint64_t close_number; /* likewise: the first stream of its close */
     bool was_active;       /* likewise */
     int64_t displaced;     /* likewise: the other lease whose key it has overwritten; 0: none */
+};
+
+/* A shared request. It is free while its batch is empty. */
+struct tn__registry_renewals {
+    struct tn__registry_program program;
+    struct tn__renewal_batch batch;
 };
 
 /* What has arrived on a stream. */
@@ -88,7 +97,11 @@ struct tn__registry_watcher {
     struct tn__registry_program program; /* of its list; afterwards the timer is its reader's */
     struct tn__registry_client *client;
     struct tn__repetition listing;
-    bool is_listed; /* `watcher` is valid */
+    struct tn__page_plan page;
+    struct tn__span first_key; /* of that page */
+    tn_time listed_at;         /* when the first page was requested */
+    int64_t listed_sum;        /* for the judge: of the revisions of the listed pairs */
+    bool is_listed;            /* `watcher` is valid */
     struct tn__watcher watcher;
     tn_time read_at;      /* when the reader takes the first batch; 0: it has not seen one */
     tn_time slow_until;   /* the reader is slow before this time */
@@ -112,6 +125,8 @@ struct tn__registry {
     size_t judged_count;   /* of the model's events */
     tn_time *event_times;  /* when each of those was first executed */
     struct tn__registry_service services[TN_REGISTRY_SERVICES];
+    struct tn__batches batches;
+    struct tn__registry_renewals renewals[TN_REGISTRY_SERVICES];
     struct tn__registry_client clients[TN_REGISTRY_CLIENTS];
     struct tn__registry_watcher watchers[TN_REGISTRY_WATCHERS];
 };
@@ -140,11 +155,15 @@ static inline bool tn__registry_service_is_offered(const struct tn__registry_ser
 void tn__registry_call(struct tn__registry_program *program, const char *method,
                        const void *request, tn_time deadline);
 
+/* Open `call` at the program's endpoint. The program sends its messages, and closes it. */
+void tn__registry_open_call(struct tn__registry_program *program, const char *method,
+                            void (*take)(void *context, const struct tn__world_parcel *parcel));
+
 /* Begin a round at `round.choice.current`. An attempt there lasts until `round.deadline`. */
 void tn__registry_begin_round(struct tn__registry_program *program, struct tn__round_plan plan);
 
-/* That attempt has ended. True: the round goes on. */
-bool tn__registry_go_on(struct tn__registry_program *program, bool is_served);
+/* That attempt has ended with `answer`. True: the round goes on. */
+bool tn__registry_go_on(struct tn__registry_program *program);
 
 /* Abandon the program's request, and its timer. */
 void tn__registry_hang_up(struct tn__registry_program *program);
@@ -159,12 +178,19 @@ void tn__registry_service_update(struct tn__registry_service *service);
 void tn__registry_service_toggle(struct tn__registry_service *service); /* offer, or withdraw */
 void tn__registry_service_close(struct tn__registry_service *service);
 void tn__registry_service_kill(struct tn__registry_service *service);
+void tn__registry_service_renew_singly(struct tn__registry_service *service);
 
 /* List the keys, and then follow them. */
 tn__happening tn__registry_watcher_list;
 
 /* The set may have changed the watcher. `has_warned`: its stream has. */
 void tn__registry_watcher_tend(struct tn__registry_watcher *watcher, bool has_warned);
+
+/* ---- registry_renewals.c --------------------------------------------------------------------- */
+
+/* As tn__registry_call(), for the service's renewal in a batch. */
+void tn__registry_share_renewal(struct tn__registry_service *service);
+void tn__registry_leave_batch(struct tn__registry_service *service);
 
 /* ---- registry_streams.c ---------------------------------------------------------------------- */
 
@@ -187,6 +213,9 @@ tn__see tn__registry_see;
 void tn__registry_judge_service(struct tn__registry_service *service);
 void tn__registry_judge_skip(struct tn__registry_service *service); /* of a read */
 void tn__registry_judge_watcher(struct tn__registry_watcher *watcher);
+
+/* The watcher has the last page of its list. */
+void tn__registry_judge_list(const struct tn__registry_watcher *watcher);
 
 /* The watcher's buffer has taken this message of that stream, from the revision `first` on. */
 void tn__registry_judge_delivery(struct tn__registry_watcher *watcher,

@@ -194,6 +194,26 @@ static const struct tn__etcd_event *find_due(const struct tn__registry_watcher *
                       watcher->delivered);
 }
 
+/* The sum of the pairs' revisions stands for the pairs. The judge undoes the later changes. */
+void tn__registry_judge_list(const struct tn__registry_watcher *watcher)
+{
+    const struct tn__registry *registry = watcher->program.registry;
+    const struct tn__kv_model *model = tn__service_judge_model(registry->store);
+    int64_t sum = 0;
+    for (size_t i = 0; i < model->now.count; i++) {
+        sum += is_in_registry(model->now.pairs[i].key) ? model->now.pairs[i].mod_revision : 0;
+    }
+    for (const struct tn__etcd_event *change = find_due(watcher); change != nullptr;
+         change = find_change(model, change + 1)) {
+        sum += change->prev_kv != nullptr ? change->prev_kv->mod_revision : 0;
+        sum -= change->type != TN_ETCD_DELETE ? change->kv->mod_revision : 0;
+    }
+    if (sum != watcher->listed_sum && watcher->list_number >= registry->first_stream) {
+        BREAKS("watch.list", "the pages of a list are not the keys of revision %" PRId64,
+               watcher->delivered);
+    }
+}
+
 /* The model no longer has the history of a lost cluster, whose last messages may still arrive. */
 void tn__registry_judge_delivery(struct tn__registry_watcher *watcher,
                                  const struct tn__etcd_watch_response *message,

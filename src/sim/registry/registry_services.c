@@ -32,6 +32,15 @@ static void deny_step(void *context, uint64_t)
                                                registry->world->now));
 }
 
+void tn__registry_service_renew_singly(struct tn__registry_service *service)
+{
+    const struct tn__etcd_lease_keep_alive_request request = {
+        .id = service->put.lease,
+        .describe_keys = (service->put.lease & TN_REGISTRY_DESCRIBED) != 0};
+    tn__registry_call(&service->program, "Lease/LeaseKeepAlive", &request,
+                      service->program.round.deadline);
+}
+
 /* The first put is not repeated, so it gets all of the round's time. */
 static void send_step(struct tn__registry_service *service)
 {
@@ -51,10 +60,13 @@ static void send_step(struct tn__registry_service *service)
         tn__registry_call(program, "KV/Put", &service->put, program->round.plan.end);
         break;
     case TN_REGISTRATION_DO_RENEW:
-        tn__registry_call(program, "Lease/LeaseKeepAlive",
-                          &(struct tn__etcd_lease_keep_alive_request){
-                              .id = lease, .describe_keys = (lease & TN_REGISTRY_DESCRIBED) != 0},
-                          deadline);
+        if ((lease & TN_REGISTRY_DESCRIBED) != 0 &&
+            tn__batches_accept(&program->registry->batches, TN_RENEWAL_OF_LEASE,
+                               program->registry->world->now)) {
+            tn__registry_share_renewal(service);
+        } else {
+            tn__registry_service_renew_singly(service);
+        }
         break;
     case TN_REGISTRATION_DO_READ:
         tn__registry_call(program, "KV/Range",
@@ -102,19 +114,25 @@ decode_renewal(struct tn__registry_service *service,
     if (renewal->keys != NULL) {
         keys = (struct tn__lease_keys){renewal->keys->count, renewal->keys->mod_revision};
     }
-    service->covered_until = tn__larger(
-        service->covered_until, service->program.sent_at + (tn_time)renewal->ttl * TN_SECOND);
+    if (keys.count > 0) {
+        tn__batches_prove(&service->program.registry->batches, TN_RENEWAL_OF_LEASE);
+    }
+    if (renewal->id == service->put.lease) {
+        service->covered_until = tn__larger(
+            service->covered_until, service->program.sent_at + (tn_time)renewal->ttl * TN_SECOND);
+    }
     return renewal->ttl > 0 ? tn__registration_find_renewed(&service->decisions, keys)
                             : TN_REGISTRATION_GOT_NO_LEASE;
 }
 
 static enum tn__registration_outcome decode(struct tn__registry_service *service,
-                                            const void *response, enum tn__etcd_error error)
+                                            const void *response)
 {
+    const struct tn__sim_answer *answer = &service->program.answer;
     if (response == NULL) {
-        return error == TN_ETCD_ERROR_LEASE_NOT_FOUND ? TN_REGISTRATION_GOT_NO_LEASE
-               : error == TN_ETCD_ERROR_LEASE_EXISTS  ? TN_REGISTRATION_GOT_CONFLICT
-                                                      : TN_REGISTRATION_GOT_FAILURE;
+        return tn__registration_outcome_of(
+            answer->result == TN_OK ? tn__answer_error(&answer->fields) : TN_ERROR_TIMEOUT,
+            tn__answer_code(&answer->fields));
     }
     const struct tn__etcd_put_response *put = response;
     const struct tn__etcd_txn_response *txn = response;
@@ -138,15 +156,14 @@ static enum tn__registration_outcome decode(struct tn__registry_service *service
     }
 }
 
-static void end_request(struct tn__registry_program *program, const void *response,
-                        enum tn__etcd_error error)
+static void end_request(struct tn__registry_program *program, const void *response)
 {
     struct tn__registry_service *service = (struct tn__registry_service *)program;
     const struct tn__world *world = program->registry->world;
     uint64_t *counts = program->registry->counts.of;
     bool was_missing = service->decisions.revision == 0;
-    enum tn__registration_outcome outcome = decode(service, response, error);
-    if (tn__registry_go_on(program, outcome != TN_REGISTRATION_GOT_FAILURE)) {
+    enum tn__registration_outcome outcome = decode(service, response);
+    if (tn__registry_go_on(program)) {
         send_step(service);
         return;
     }
@@ -246,6 +263,7 @@ void tn__registry_service_update(struct tn__registry_service *service)
 void tn__registry_service_close(struct tn__registry_service *service)
 {
     tn__registry_hang_up(&service->program);
+    tn__registry_leave_batch(service);
     service->close_number = service->program.registry->world->streams_count;
     take_step(service, tn__registration_close(&service->decisions));
 }
@@ -253,5 +271,6 @@ void tn__registry_service_close(struct tn__registry_service *service)
 void tn__registry_service_kill(struct tn__registry_service *service)
 {
     tn__registry_hang_up(&service->program);
+    tn__registry_leave_batch(service);
     service->decisions.state = TN_REGISTRATION_ENDED;
 }

@@ -67,15 +67,15 @@ static void note_arrival(struct tn__registry_stream *stream)
 
 /* ---- Requests beside the stream -------------------------------------------------------------- */
 
-static void end_request(struct tn__registry_program *program, const void *response,
-                        enum tn__etcd_error error)
+static void end_request(struct tn__registry_program *program, const void *response)
 {
     struct tn__registry_stream *stream = (struct tn__registry_stream *)program;
     const struct tn__etcd_range_response *range = response;
     struct tn__watch_event event = {.kind = TN_WATCH_GOT_OK};
     if (response == NULL) {
-        event.kind =
-            error == TN_ETCD_ERROR_COMPACTED ? TN_WATCH_GOT_COMPACTED : TN_WATCH_GOT_FAILED;
+        event.kind = tn__answer_reason_of(&program->answer.fields) == TN_REFUSED_COMPACTED
+                         ? TN_WATCH_GOT_COMPACTED
+                         : TN_WATCH_GOT_FAILED;
     } else if (stream->decisions.action.kind != TN_WATCH_DO_PROBE) {
         event = event_with(TN_WATCH_GOT_OK, range->header);
         event.keys = stream->decisions.action.kind == TN_WATCH_DO_SEARCH ? (int64_t)range->kvs.count
@@ -176,8 +176,8 @@ static void end_connecting(struct tn__registry_stream *stream)
     if (!is_open) {
         close_connection(stream);
     }
-    stream->program.is_silent = first == nullptr;
-    if (tn__registry_go_on(&stream->program, is_open)) {
+    stream->program.answer = tn__sim_answer_of(first != nullptr ? first->parcel : nullptr);
+    if (tn__registry_go_on(&stream->program)) {
         open_connection(stream);
         return;
     }

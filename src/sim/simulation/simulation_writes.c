@@ -204,7 +204,7 @@ static void call_as_root(struct tn__simulation *simulation, const char *method, 
 {
     const struct tn__sim_writer *root = writer_of(simulation);
     const struct tn__world_stream_options options = {
-        .process = root->round.choice.current, .method = method, .token = root->token};
+        .process = root->round.choice.current, .method = method, .token = root->login->token};
     (void)tn__sim_writers_send(simulation->writers, options, request);
     run_for(simulation, command_ns(&simulation->swarm));
 }

@@ -24,6 +24,9 @@
  *                 resumed from a snapshot (O3, O9, O10, O12)
  *   write.doubt   a write in doubt does not end as not done (O11)
  *   write.probe   a probe precedes each write, but for a first copy soon after an answer (O13)
+ *   write.login   a writer needs a login only while its user has no token that no member has
+ *                 refused. It waits for another one's login for at most half of its time, and takes
+ *                 no refusal that is older than a second (inv.E1, inv.E3, inv.E4)
  *
  * The promises are weaker for a write whose copy a proxy has repeated. "Not done" may be false. And
  * P1 is lost if the first refusal that the client sees is not about one member, but makes it log in
@@ -32,7 +35,7 @@
 #define TN_SIM_WRITE_JUDGE_H
 
 #include "client/protocol/write_client.h"
-#include "sim/world/world_service.h"
+#include "sim/clients/client_answers.h"
 
 /* What the runs must reach: name and description. */
 #define TN_WRITE_SITUATION_TABLE(X)                                                                \
@@ -111,7 +114,7 @@ void tn__write_judge_end(struct tn__write_judge *judge, uint32_t mark, enum tn__
 /* Was the session opened while authentication was on? Other sessions belong to no user. */
 bool tn__write_judge_is_private(const struct tn__write_judge *judge, struct tn__span session);
 
-/* What a client makes of the end of a call, as in client/http/verdict.c. */
-enum tn__write_outcome tn__write_outcome_of(const struct tn__world_parcel *end);
+/* What a client makes of the end of a call. */
+enum tn__write_outcome tn__sim_write_outcome(const struct tn__sim_answer *answer, bool may_log_in);
 
 #endif

@@ -8,43 +8,16 @@
 #include "server/service/audit_record.h"
 #include "sim/writers/write_judge_internal.h"
 
-/* Of gRPC. */
-#define CODE_UNIMPLEMENTED 12U
-#define CODE_RESOURCE_EXHAUSTED 8U
-#define CODES_FINAL (1U << 3 | 1U << 5 | 1U << 6 | 1U << 7 | 1U << 9 | 1U << 11 | 1U << 16)
-
 /* tn_proposal_result.repeated */
 #define REPEATED_WITHOUT_RESULT 2U
 
-enum tn__write_outcome tn__write_outcome_of(const struct tn__world_parcel *end)
+/* After the status 401, the client's HTTP request logs in by itself. */
+enum tn__write_outcome tn__sim_write_outcome(const struct tn__sim_answer *answer, bool may_log_in)
 {
-    if (end->kind == TN_PARCEL_GONE) {
-        return end->stream->restart_word == 0 ? TN_WRITE_GOT_NEVER_SENT : TN_WRITE_GOT_SILENCE;
-    }
-    enum tn__etcd_error error = tn__world_parcel_error(end);
-    switch (error) {
-    case TN_ETCD_ERROR_SESSION_ENDED:
-        return TN_WRITE_GOT_SESSION_ENDED;
-    case TN_ETCD_ERROR_USER_EMPTY:
-    case TN_ETCD_ERROR_INVALID_TOKEN:
-        return TN_WRITE_GOT_LOGIN_NEEDED;
-    case TN_ETCD_ERROR_OVER_QUOTA:
-    case TN_ETCD_ERROR_NO_SPACE:
-    case TN_ETCD_ERROR_CORRUPT:
-        return TN_WRITE_GOT_FINAL_REFUSAL;
-    case TN_ETCD_ERROR_NO_LEADER:
-    case TN_ETCD_ERROR_LEARNER:
-        return TN_WRITE_GOT_PASSING_REFUSAL;
-    default:
-        break;
-    }
-    if (tn__etcd_error_cause(error) != NULL || end->code == CODE_RESOURCE_EXHAUSTED) {
-        return TN_WRITE_GOT_PASSING_REFUSAL;
-    }
-    return end->code == 0                         ? TN_WRITE_GOT_RESULT
-           : end->code == CODE_UNIMPLEMENTED      ? TN_WRITE_GOT_NO_PATH
-           : (CODES_FINAL >> end->code & 1U) != 0 ? TN_WRITE_GOT_FINAL_REFUSAL
-                                                  : TN_WRITE_GOT_SILENCE;
+    return answer->fields.status == 401 && may_log_in
+               ? TN_WRITE_GOT_LOGIN_NEEDED
+               : tn__write_outcome_of(answer->result, answer->result != TN_ERROR_REFUSED,
+                                      &answer->fields, may_log_in);
 }
 
 /* ---- Records --------------------------------------------------------------------------------- */
@@ -255,7 +228,8 @@ void tn__write_judge_answer(struct tn__write_judge *judge, const struct tn__sigh
         return;
     }
     struct tn__judged_id *session = tn__write_judge_session(judge, copy->sent.session);
-    enum tn__write_outcome outcome = tn__write_outcome_of(parcel);
+    const struct tn__sim_answer answer = tn__sim_answer_of(parcel);
+    enum tn__write_outcome outcome = tn__sim_write_outcome(&answer, false);
     if (session != NULL && !judge->writes[copy->sent.mark].is_stray) {
         session->answered_at = sight->real;
     }

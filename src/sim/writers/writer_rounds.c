@@ -14,8 +14,7 @@
 #include "sim/judges/service_judge.h"
 #include "sim/writers/writers.h"
 
-#define LOGINS_IN_A_ROUND_MAX 2U
-
+static tn__happening ask_login;
 static void take_step(struct tn__sim_writer *writer, enum tn__write_step step);
 static bool repeat_at_proxy(struct tn__sim_writer *writer);
 
@@ -48,7 +47,7 @@ static void begin_round(struct tn__sim_writer *writer)
     const struct tn__lock_endpoints choice = writer->round.choice;
     const struct tn__round_plan plan = {
         .is_repeatable = true, .whole_ns = TN_WRITER_ROUND_NS, .end = writer->times.end};
-    writer->logins_count = 0;
+    writer->may_log_in = true;
     tn__round_begin(&writer->round, &choice, plan, now_of(writer));
     begin_turn(writer);
 }
@@ -126,6 +125,7 @@ static void end_turn(struct tn__sim_writer *writer, enum tn__write_step last)
     } else if (step == TN_ROUND_END_IN_VAIN) {
         end_round(writer);
     } else {
+        writer->may_log_in = true;
         begin_turn(writer);
     }
 }
@@ -144,16 +144,15 @@ void tn__sim_writer_call(struct tn__sim_writer *writer)
 /* ---- Outcomes -------------------------------------------------------------------------------- */
 
 static void end_login(struct tn__sim_writer *writer, enum tn__write_outcome outcome,
-                      enum tn__etcd_error error)
+                      const struct tn__sim_answer *answer)
 {
-    writer->failed_logins += error == TN_ETCD_ERROR_AUTH_FAILED;
-    if (outcome == TN_WRITE_GOT_RESULT) {
-        const struct tn__etcd_authenticate_response *response = writer->response;
-        char *token = tn__arena_take(&writer->all->world->parcels, response->token.count + 1);
-        writer->token = memcpy(token, response->token.at, response->token.count);
-        begin_turn(writer);
-    } else if (error == TN_ETCD_ERROR_AUTH_NOT_ENABLED) {
-        writer->token = NULL;
+    enum tn__login_outcome of_login = tn__sim_writer_end_login(writer, answer);
+    for (uint32_t i = 0; i < writer->all->options.count; i++) {
+        if (writer->all->all[i].awaits_login) {
+            wake_at(&writer->all->all[i], 0, ask_login);
+        }
+    }
+    if (of_login == TN_LOGIN_GOT_TOKEN || of_login == TN_LOGIN_GOT_NEEDLESS) {
         begin_turn(writer);
     } else if (outcome == TN_WRITE_GOT_FINAL_REFUSAL || outcome == TN_WRITE_GOT_CANCELLED) {
         take_step(writer, tn__write_client_give_up(&writer->client));
@@ -163,19 +162,19 @@ static void end_login(struct tn__sim_writer *writer, enum tn__write_outcome outc
 }
 
 static void end_request(struct tn__sim_writer *writer, enum tn__write_outcome outcome,
-                        enum tn__etcd_error error)
+                        struct tn__sim_answer answer)
 {
     writer->stream = NULL;
     writer->generation++;
-    if (outcome == TN_WRITE_GOT_LOGIN_NEEDED && writer->logins_count++ >= LOGINS_IN_A_ROUND_MAX) {
-        outcome = TN_WRITE_GOT_FINAL_REFUSAL;
+    if (outcome == TN_WRITE_GOT_LOGIN_NEEDED) {
+        tn__sim_writer_reject_token(writer);
     }
     writer->owes_round |= writer->step == TN_WRITE_DO_OPEN && outcome == TN_WRITE_GOT_SILENCE;
     if (is_write(writer->step)) {
         tn__write_judge_outcome(writer->all->judge, writer->mark, outcome);
     }
     if (writer->step == TN_WRITE_DO_LOG_IN) {
-        end_login(writer, outcome, error);
+        end_login(writer, outcome, &answer);
     } else if (writer->step == TN_WRITE_DO_OPEN && outcome == TN_WRITE_GOT_RESULT) {
         const struct tn__etcd_session_open_response *response = writer->response;
         tn_assert(response->session.count == TN_WRITE_SESSION_BYTES);
@@ -192,20 +191,23 @@ static enum tn__write_outcome outcome_of(const struct tn__sim_writer *writer,
                                          const struct tn__world_parcel *end)
 {
     const struct tn__world_parcel *unread = end->stream->sent.first;
+    const struct tn__sim_answer answer = tn__sim_answer_of(end);
     if (end->kind == TN_PARCEL_GONE && writer->is_proxy_repeating) {
         return TN_WRITE_GOT_SILENCE; /* the proxy answers 502 */
     }
     if (end->kind == TN_PARCEL_GONE) {
         bool is_unread = unread != NULL && unread->kind == TN_PARCEL_OPEN;
-        return writer->all->stops_are_orderly && is_unread ? TN_WRITE_GOT_PASSING_REFUSAL
-                                                           : tn__write_outcome_of(end);
+        return writer->all->stops_are_orderly && is_unread
+                   ? TN_WRITE_GOT_PASSING_REFUSAL
+                   : tn__sim_write_outcome(&answer, writer->may_log_in);
     }
     if (writer->step == TN_WRITE_DO_PROBE) {
         const struct tn__world *world = writer->all->world;
         bool is_stopping = world->processes[end->stream->options.process].stage != TN_STAGE_RUNS;
         return is_stopping ? TN_WRITE_GOT_PASSING_REFUSAL : TN_WRITE_GOT_RESULT;
     }
-    return writer->gets_404 ? TN_WRITE_GOT_NO_PATH : tn__write_outcome_of(end);
+    return writer->gets_404 ? TN_WRITE_GOT_NO_PATH
+                            : tn__sim_write_outcome(&answer, writer->may_log_in);
 }
 
 static void take_answer(void *context, const struct tn__world_parcel *parcel)
@@ -219,7 +221,7 @@ static void take_answer(void *context, const struct tn__world_parcel *parcel)
             return;
         }
         writer->attempt.has_status = parcel->kind == TN_PARCEL_END;
-        end_request(writer, outcome_of(writer, parcel), tn__world_parcel_error(parcel));
+        end_request(writer, outcome_of(writer, parcel), tn__sim_answer_of(parcel));
     }
 }
 
@@ -239,7 +241,7 @@ static void close_connection(struct tn__sim_writer *writer, enum tn__write_outco
     tn_time after_ns =
         is_cut(writer->all) ? tn__sim_writers_below(writer->all, TN_WRITER_ROUND_NS) : 0;
     tn__world_stream_leave(writer->stream, after_ns);
-    end_request(writer, outcome, TN_ETCD_ERROR_NONE);
+    end_request(writer, outcome, tn__sim_answer_of(nullptr));
 }
 
 static void time_out(void *context, uint64_t generation)
@@ -325,7 +327,7 @@ static void send_request(struct tn__sim_writer *writer, const char *method, cons
     struct tn__sim_writers *writers = writer->all;
     struct tn__world_stream_options options = {.process = writer->round.choice.current,
                                                .method = method,
-                                               .token = writer->token,
+                                               .token = writer->login->token,
                                                .take = take_answer,
                                                .context = writer};
     bool is_probe = writer->step == TN_WRITE_DO_PROBE;
@@ -341,6 +343,7 @@ static void send_request(struct tn__sim_writer *writer, const char *method, cons
         options.token = NULL;
     }
     writer->is_proxy_repeating = false;
+    writer->token_generation = writer->login->state.generation;
     writer->attempt = (struct tn__round_attempt){};
     tn_time deadline = writer->deadline = tn__send_times_step_deadline(
         &writer->times, &writer->round, &writer->client, writer->step, now_of(writer));
@@ -364,11 +367,30 @@ static void send_request(struct tn__sim_writer *writer, const char *method, cons
 static void log_in(struct tn__sim_writer *writer)
 {
     bool is_root = writer == writer->all->all;
-    const char *password = writer->failed_logins % 2 == 0 ? "0" : "1";
+    const char *password = writer->login->refusals_count % 2 == 0 ? "0" : "1";
     const struct tn__etcd_authenticate_request request = {
         .name = tn__span_of(is_root ? "root" : TN_SIM_USER),
         .password = tn__span_of(is_root ? TN_SIM_ROOT_PASSWORD : password)};
+    writer->may_log_in = false;
     send_request(writer, "Auth/Authenticate", &request);
+}
+
+static void ask_login(void *context, uint64_t generation)
+{
+    struct tn__sim_writer *writer = context;
+    if (generation != writer->generation) {
+        return;
+    }
+    enum tn__login_step step = tn__sim_writer_ask_login(writer);
+    if (step == TN_LOGIN_DO_LOG_IN) {
+        log_in(writer);
+    } else if (step == TN_LOGIN_DO_WAIT) {
+        wake_at(writer, writer->login_request.ask_at, ask_login);
+    } else if (step == TN_LOGIN_DO_USE_TOKEN) {
+        begin_turn(writer);
+    } else {
+        take_step(writer, tn__write_client_give_up(&writer->client));
+    }
 }
 
 static void send_write(struct tn__sim_writer *writer, bool follows_probe)
@@ -407,7 +429,10 @@ static void take_step(struct tn__sim_writer *writer, enum tn__write_step step)
     } else if (step == TN_WRITE_DO_PROBE) {
         send_request(writer, NULL, NULL);
     } else if (step == TN_WRITE_DO_LOG_IN) {
-        log_in(writer);
+        tn__sim_writer_need_login(
+            writer, tn__send_times_step_deadline(&writer->times, &writer->round, &writer->client,
+                                                 step, now_of(writer)));
+        ask_login(writer, writer->generation);
     } else {
         end_turn(writer, last);
     }

@@ -85,7 +85,7 @@ static void send_stray_copy(struct tn__sim_writer *writer)
     struct tn__etcd_session_txn_request request = {.session = {session, TN_WRITE_SESSION_BYTES},
                                                    .number = writer->client.session.number};
     struct tn__world_stream_options options = {.method = "Store/SessionTxn",
-                                               .token = writer->token};
+                                               .token = writer->login->token};
     options.process = (uint32_t)tn__sim_writers_below(writers, writers->world->nodes_count);
     uint64_t kind = tn__sim_writers_below(writers, 4);
     if ((writers->without_sessions >> options.process & 1U) != 0) {
@@ -95,7 +95,7 @@ static void send_stray_copy(struct tn__sim_writer *writer)
         session[tn__sim_writers_below(writers, TN_WRITE_SESSION_BYTES)] ^= 0x80;
         request.number++;
     } else if (kind != 1 && tn__write_judge_is_private(writers->judge, request.session)) {
-        options.token = writers->all[writer == writers->all ? 1 : 0].token;
+        options.token = writers->logins[writer == writers->all].token;
         request.number++;
     }
     struct tn__write_sending sending = {.mark = tn__write_judge_begin(writers->judge, true),
@@ -190,6 +190,7 @@ struct tn__sim_writers *tn__sim_writers_new(struct tn__world *world,
     for (uint32_t i = 0; i < options->count; i++) {
         struct tn__sim_writer *writer = &writers->all[i];
         writer->all = writers;
+        writer->login = &writers->logins[i != 0];
         writer->round.choice.count = world->nodes_count;
         writer->round.choice.current = i % world->nodes_count;
         think(writer);

@@ -3,16 +3,19 @@
  *   writers.c        what they write, and the stray copies that they send
  *   writer_rounds.c  the host of that client, and of the client's rounds and repetitions, as
  *                    client/calls is for a program
+ *   writer_logins.c  the host of the logins, and their rule
  *   write_judge.h    the rules
  *
  * Each place of the world is an endpoint. The first writer is root, and the others are the test
- * user. Under faults, requests arrive late, answers are lost, and writes are cancelled. An endpoint
+ * user, and share a login as the calls of one client do.
+ * Under faults, requests arrive late, answers are lost, and writes are cancelled. An endpoint
  * may answer the requests of sessions with 404, as etcd does, or a proxy that lacks their path. A
  * writer may be resumed from a snapshot of itself or of another one. In half of the runs a proxy
  * repeats a copy at another member if its connection breaks. */
 #ifndef TN_SIM_WRITERS_H
 #define TN_SIM_WRITERS_H
 
+#include "client/protocol/login_state.h"
 #include "client/protocol/repetition.h"
 #include "client/protocol/send_times.h"
 #include "common/base/random.h"
@@ -35,12 +38,19 @@ struct tn__sim_writers_options {
     tn_time limit_ns; /* of a write; 0: it has one round */
 };
 
+struct tn__sim_login {
+    struct tn__login_state state;
+    const char *token; /* NULL: there is none */
+    uint32_t refusals_count;
+    bool has_sound_token; /* for the rule: no member has refused it, or its absence */
+    tn_time refused_at;   /* likewise: of the last login with a wrong password */
+};
+
 struct tn__sim_writer {
     struct tn__sim_writers *all;
     struct tn__write_client client;
     uint64_t generation; /* of its timer; older timers are ignored */
-    const char *token;   /* NULL: it has none */
-    uint32_t failed_logins;
+    struct tn__sim_login *login;
 
     /* The present write, or the last one. */
     uint32_t mark;
@@ -54,7 +64,7 @@ struct tn__sim_writer {
     /* Its round, and the turn of the current endpoint. */
     struct tn__round round; /* its choice of an endpoint stays for the next write */
     struct tn__round_attempt attempt;
-    uint32_t logins_count;
+    bool may_log_in; /* it has not sent a login to this endpoint */
     bool owes_round; /* an opening has met silence */
 
     /* Its request. */
@@ -64,6 +74,12 @@ struct tn__sim_writer {
     bool gets_404;
     bool loses_answer;
     bool is_proxy_repeating;
+    uint64_t token_generation;
+
+    /* In the step LOG_IN. */
+    struct tn__login_request login_request;
+    tn_time asked_at;
+    bool awaits_login;
 };
 
 struct tn__sim_writers {
@@ -79,7 +95,8 @@ struct tn__sim_writers {
     /* For trials: */
     tn_time commit_ns; /* each request but a probe takes so much longer */
     bool stops_are_orderly;
-    bool loses_next_answer; /* of a copy or a plain write */
+    bool loses_next_answer;         /* of a copy or a plain write */
+    struct tn__sim_login logins[2]; /* of root, and of the test user */
     struct tn__sim_writer all[TN_WRITERS_MAX];
 };
 
@@ -120,5 +137,14 @@ struct tn__world_stream *tn__sim_writers_send(struct tn__sim_writers *writers,
 uint8_t *tn__sim_writer_session(const struct tn__sim_writer *writer);
 
 size_t tn__sim_writers_count_changes(const struct tn__etcd_txn_request *body);
+
+/* ---- writer_logins.c ------------------------------------------------------------------------- */
+
+/* These are the functions of login_state.h for a writer, at the world's time. */
+void tn__sim_writer_reject_token(struct tn__sim_writer *writer);
+void tn__sim_writer_need_login(struct tn__sim_writer *writer, tn_time deadline);
+enum tn__login_step tn__sim_writer_ask_login(struct tn__sim_writer *writer);
+enum tn__login_outcome tn__sim_writer_end_login(struct tn__sim_writer *writer,
+                                                const struct tn__sim_answer *answer);
 
 #endif
