@@ -21,7 +21,7 @@ static void keys_return_and_watchers_follow_in_each_situation(void **)
             fail_msg("no seed reaches the situations %#x", missed);
         }
         const struct tn__simulation_request request = {
-            .swarm = {.seed = seed, .workload = TN_WORKLOAD_REGISTRY, .renewal_phase = seed % 2}};
+            .swarm = {.seed = seed, .workload = TN_WORKLOAD_REGISTRY}};
         struct tn__simulation_result result;
         tn__simulation_run(&request, &result);
         if (result.violations.count != 0) {

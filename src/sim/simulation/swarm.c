@@ -760,7 +760,7 @@ static void draw_with_registry(const struct tn__swarm_request *request, struct t
     draw_for_clients(&random, request, swarm, false);
     swarm->world.service.quota_bytes = 100000ULL * swarm->callers.value_bytes_max;
     registry->seed = tn__random_next(&random);
-    registry->phase = request->renewal_phase;
+    registry->phase = request->seed % 2; /* on a grid, the services often renew in one request */
     registry->cut_percent = (uint32_t)PICK(&random, 3, 10, 25);
     registry->cut_percent = (request->without & BIT(CLIENT_CUT)) != 0 ? 0 : registry->cut_percent;
     registry->ttl_ns = PICK(&random, 2, 3, 6) * TN_SECOND;

@@ -76,7 +76,7 @@ struct tn__swarm_request {
     bool aims;      /* with AT_MARK, storage stress, comparisons, small budgets and spreading */
     bool prepares;  /* the registers have prepare_value() (N7) */
     bool has_advised_disks; /* a calm world has them; with `aims`, a share of the seeds has */
-    uint64_t renewal_phase; /* of jobs and registrations (renewal_grid.h); 0: they have no grid */
+    uint64_t renewal_phase; /* of jobs (renewal_grid.h); 0: they have no grid */
     tn_time write_ns;   /* a calm world's mean time between two values; 0: by the seed */
     uint64_t log_bytes; /* a day's bound on the log, a multiple of 1 KiB; 0: 8 MiB */
 };
