@@ -13,15 +13,15 @@
  * generation that it has sent. Then it asks how to go on, as does a request that needs a login in
  * advance.
  *
- * inv.E1  Only news about the present generation changes the state. So a request that was slow
- *         causes no second login, and brings no old token back.
- * inv.E2  While a login runs, other requests wait for its result. After the *patience* of one of
- *         them, which is a quarter of its time and a second at most, that one logs in, too. The
- *         others then wait for the new login, because the first endpoint may hang.
- * inv.E3  No request waits for longer than twice its patience. Then it logs in itself.
- * inv.E4  A refused password is the result of the requests that have waited for it, and of those
- *         that ask within its *hold*. The first refusal has no hold, so that a program can repair
- *         the password and go on at once. With further ones it grows to TN_LOGIN_HOLD_NS_MAX.
+ *   inv.E1  Only news about the present generation changes the state. So a request that was slow
+ *           causes no second login, and brings no old token back.
+ *   inv.E2  While a login runs, other requests wait for its result. After the *patience* of one of
+ *           them, which is a quarter of its time and a second at most, that one logs in, too. The
+ *           others then wait for the new login, because the first endpoint may hang.
+ *   inv.E3  No request waits for longer than twice its patience. Then it logs in itself.
+ *   inv.E4  A refused password is the result of the requests that have waited for it, and of those
+ *           that ask within its *hold*. The first refusal has no hold, so that a program can repair
+ *           the password and go on at once. With further ones it grows to TN_LOGIN_HOLD_NS_MAX.
  *
  * Pure. The host has the token and the refusal's text: client/http/shared_login.c. */
 #ifndef TN_CLIENT_LOGIN_STATE_H
