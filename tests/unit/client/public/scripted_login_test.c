@@ -117,15 +117,21 @@ static void one_request_takes_over_a_login_that_hangs(void **)
         SERVE("a* " RANGE "* token=T", FOUND);
     }
     struct tn_call *hanging;
-    OK(tn_queue_open(&queue, WHY));
-    OK(tn_client_call(client, &(struct tn_operation){.kind = TN_CALL_GET, .key = "k"}, queue,
+    struct tn_queue *own;
+    OK(tn_queue_open(&own, WHY));
+    OK(tn_client_call(client, &(struct tn_operation){.kind = TN_CALL_GET, .key = "k"}, own,
                       &hanging, WHY));
     await_loops();
     for (int i = 0; i < CALLS_MAX; i++) {
         start(TN_CALL_GET, nullptr);
     }
     expect_ends(1100, TN_OK, "");
+    tn_call_cancel(hanging);
+    await_loops();
+    assert_ptr_equal(tn_queue_next(own), hanging);
+    assert_int_equal(tn_call_result(hanging)->error, TN_ERROR_CANCELLED);
     tn_call_close(hanging);
+    tn_queue_close(own);
 }
 
 int main(void)
