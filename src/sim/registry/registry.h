@@ -10,12 +10,13 @@
  *
  * Three *services* register two keys, so one may be another's successor. They update their values,
  * close, are killed, and start anew. Half of them are withdrawn and offered, as by a health check.
- * Half of them get no description of their lease's keys, as at etcd. The others share their renewals. Logins fail for a while. An
- * operator deletes keys, takes their leases away, and revokes leases. Two *clients* each have two
- * *watchers*, which list the keys and follow them. The first client has all endpoints, and the
- * second a load balancer with health checks. At half of the clients, most members do not share
- * streams. Under faults, requests arrive late, answers are lost, and a proxy keeps a dead stream
- * open. At times a watcher's reader is slow. All programs have the true time.
+ * Half of them get no description of their lease's keys, as at etcd. The others share their
+ * renewals. Logins fail for a while. An operator deletes keys, takes their leases away, and revokes
+ * leases. Two *clients* each have two *watchers*, which list the keys and follow them. The first
+ * client has all endpoints, and the second a load balancer with health checks. At half of the
+ * clients, most members do not share streams. Under faults, requests arrive late, answers are lost,
+ * and a proxy keeps a dead stream open. At times a watcher's reader is slow. All programs have the
+ * true time.
  *
  * Judged all the time, against the model of service_judge.h:
  *   registry.write    after its start a service writes over no successor's key, and writes nothing

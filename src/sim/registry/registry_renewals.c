@@ -1,5 +1,6 @@
 /* The services as the host of client/protocol/renewal_batch.h, as if they were registrations of one
- * client: see registry.h. A service gets its result in an event of its own, as a woken task does. */
+ * client: see registry.h. A service gets its result in an event of its own, like a woken task. */
+#include "common/base/assert.h"
 #include "sim/registry/registry_internal.h"
 
 static tn__happening send_batch;
@@ -131,10 +132,11 @@ void tn__registry_share_renewal(struct tn__registry_service *service)
                                           .id.low = (uint64_t)service->put.lease,
                                           .deadline = program->round.deadline};
     struct tn__renewal_batch *batch = tn__batches_find(&registry->batches, &plan);
-    for (struct tn__registry_renewals *free = registry->renewals; batch == nullptr; free++) {
-        if (free->batch.count == 0) {
-            free->program.registry = registry;
-            batch = &free->batch;
+    for (uint32_t i = 0; batch == nullptr; i++) {
+        tn_assert(i < TN_REGISTRY_SERVICES); /* each batch has another service */
+        if (registry->renewals[i].batch.count == 0) {
+            registry->renewals[i].program.registry = registry;
+            batch = &registry->renewals[i].batch;
             tn__batches_open(&registry->batches, batch, &plan);
         }
     }

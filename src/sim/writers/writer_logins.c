@@ -1,4 +1,4 @@
-/* The writers as hosts of client/protocol/login_state.h, and the rule write.login: see writers.h. */
+/* The host of client/protocol/login_state.h, and the rule write.login: see writers.h. */
 #include <string.h>
 
 #include "sim/writers/writers.h"
