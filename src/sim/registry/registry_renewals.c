@@ -108,15 +108,20 @@ static void send_batch(void *context, uint64_t)
     tn__world_stream_close(renewals->program.call);
 }
 
-static struct tn__registry_renewals *renewals_of(struct tn__renewal_batch *batch)
+static struct tn__registry_renewals *renewals_of(const struct tn__registry_service *service)
 {
-    return (void *)((char *)batch - offsetof(struct tn__registry_renewals, batch));
+    struct tn__registry_renewals *all = service->program.registry->renewals;
+    uint32_t index = 0;
+    while (index + 1 < TN_REGISTRY_SERVICES && &all[index].batch != service->batched.batch) {
+        index++;
+    }
+    return &all[index];
 }
 
 static void expire(void *context, uint64_t)
 {
     struct tn__registry_service *service = context;
-    struct tn__registry_renewals *renewals = renewals_of(service->batched.batch);
+    struct tn__registry_renewals *renewals = renewals_of(service);
     (void)tn__batch_expire(&service->batched);
     settle(renewals);
     service->program.answer = tn__sim_answer_of(nullptr);
@@ -143,14 +148,14 @@ void tn__registry_share_renewal(struct tn__registry_service *service)
     service->batched.plan = plan;
     (void)tn__batch_join(batch, &service->batched, registry->world->now);
     tn__world_plan(registry->world, &program->timer, plan.deadline, expire, service, 0);
-    settle(renewals_of(batch));
+    settle(renewals_of(service));
 }
 
 void tn__registry_leave_batch(struct tn__registry_service *service)
 {
-    struct tn__renewal_batch *batch = service->batched.batch;
-    if (batch != nullptr) {
+    if (service->batched.batch != nullptr) {
+        struct tn__registry_renewals *renewals = renewals_of(service);
         tn__batch_leave(&service->batched);
-        settle(renewals_of(batch));
+        settle(renewals);
     }
 }
