@@ -218,7 +218,8 @@ struct tn__judged_group {
     uint32_t window_slots;  /* of the record, or else of the world's options */
     uint32_t mode;          /* of the record */
     bool awaits_refounding; /* G12: by the newest placement */
-    uint32_t ids_at_end;    /* the cluster's members at that placement, as bits of their ids */
+    uint32_t placed_ids;    /* of the last placement that has members, as bits; 0: there is none */
+    uint32_t ids_at_end;    /* those that the newest placement's roster has; or all that it has */
     bool is_refounded;      /* a later key is */
     bool has_first_state;   /* it continues the slots of `former_key` */
     uint32_t former_key;

@@ -6,7 +6,8 @@
  *   G12.refused  a member that has executed the end takes no Prepare or Accept for the lease, and
  *                sends no message of the group after a restart
  *   G12.over     once the new key is founded, no process has the lease of the former one
- *   G12.free     nor does one propose a value there, if it was in the cluster when the key ended
+ *   G12.free     nor does one propose a value there, if it was in the group when the key ended. A
+ *                member that has left earlier may not know that, but has no slot to fill (G10)
  *   G12.held     a key that has ended for a refounding is followed by one with a first state
  *   G12.stored   which a member has stored. While it is the only voter, only its disk loses that
  *   G12.slots    the new group opens in an epoch above each one that a former key has used

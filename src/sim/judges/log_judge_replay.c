@@ -230,7 +230,9 @@ static void note_placement(struct tn__log_judge *judge, const uint8_t *bytes, ui
         group->placement = place_on_survivor(&judge->first, &group->placement);
     }
     group->awaits_refounding = (bytes[20] & 4U) != 0;
-    group->ids_at_end = tn__truth_ids(roster, tn__roster_members(roster));
+    group->placed_ids = members != 0 ? tn__truth_ids(roster, members) : group->placed_ids;
+    group->ids_at_end = tn__truth_ids(roster, tn__roster_members(roster)) &
+                        (group->placed_ids != 0 ? group->placed_ids : UINT32_MAX);
     group->founded_by = founds ? roster->version : group->founded_by;
     group->placed_in = group->placed_in == 0 ? roster->version : group->placed_in;
     for (; members != 0; members &= members - 1) {
