@@ -86,18 +86,17 @@ static bool is_farther_than_majority(const struct tn_log *log, uint32_t member)
     return tn__log_configuration_quorum(tn__log_now(log), nearer & ~log->resting);
 }
 
-/* For how long the next slot has had a majority without the member's vote. */
-static tn_time waited_for_ns(const struct tn_log *log, uint32_t member, tn_time now)
+/* For how long the next slot has had a majority, and has waited for a holder. */
+static tn_time waited_for_ns(const struct tn_log *log, tn_time now)
 {
     uint64_t slot = tn__log_committed(log) + 1;
-    if (!tn__log_leads(log) || log->held_slot != slot || slot >= log->proposer.next) {
-        return 0;
-    }
-    tn_member_set votes = tn__log_proposal_at(&log->proposer, tn__log_proposals(log), slot)->votes;
-    return (votes & tn__log_bit(member)) == 0 ? now - log->held_at : 0;
+    bool is_held = tn__log_leads(log) && log->held_slot == slot && slot < log->proposer.next;
+    return is_held ? now - log->held_at : 0;
 }
 
-/* R2: the length of the member's next lease; 0: it gets none. */
+/* R2: the length of the member's next lease; 0: it gets none. No lease outlasts the longest wait of
+ * the next slot (R4). That includes the lease of a member that has accepted the slot, because the
+ * slot waits for that lease if the member is removed (E12). Its reads wait for the slot anyway. */
 static tn_time length_to_grant(const struct tn_log *log, uint32_t member, tn_time now)
 {
     bool is_witness = (log->witnesses & tn__log_bit(member)) != 0; /* X1 */
@@ -106,7 +105,7 @@ static tn_time length_to_grant(const struct tn_log *log, uint32_t member, tn_tim
         return 0;
     }
     tn_time length_ns = lease_length_ns(log, member);
-    return length_ns - tn__smaller(waited_for_ns(log, member, now), length_ns);
+    return length_ns - tn__smaller(waited_for_ns(log, now), length_ns);
 }
 
 bool tn__log_holders_allow(struct tn_log *log, uint64_t slot, tn_time now)

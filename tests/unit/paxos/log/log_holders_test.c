@@ -203,6 +203,26 @@ static void R4_a_holder_whose_place_was_given_away_is_waited_for(void **state)
     cluster_free(cluster);
 }
 
+/* Node 3 is silent. Node 4 votes, renews its lease and is removed, so its vote counts no more. */
+static void R4_a_removed_holder_does_not_prolong_the_wait_for_another_one(void **)
+{
+    struct log_cluster *cluster = led(5);
+    hold(cluster, 3);
+    tn_time granted = cluster->now;
+    cluster->cut = 1U << 3;
+    cluster_propose(cluster, 0, 1);
+    cluster_run(cluster, granted + LENGTH / 2);
+    hold(cluster, 4);
+    cluster->cut |= 1U << 4;
+    cluster_step(cluster, 0,
+                 &(struct tn_log_event){.kind = TN_LOG_EVENT_MEMBER, .from = 4, .number = 9});
+    assert_int_equal(cluster->nodes[0].committed, 1);
+    cluster_run(cluster, granted + LENGTH + MS);
+    assert_int_equal(cluster->nodes[0].committed, 2);
+    assert_false(reads_alone(cluster, 4));
+    cluster_free(cluster);
+}
+
 static void report_end(struct log_cluster *cluster, uint32_t to, uint32_t of, uint64_t restart_word)
 {
     struct tn_log_event event = {
@@ -493,8 +513,7 @@ static void R7_a_holder_asks_no_majority_of_a_configuration_that_its_read_waits_
     cluster_free(cluster);
 }
 
-static void
-R2_a_renewal_is_shorter_by_the_time_for_which_a_slot_has_waited_for_the_holder(void **state)
+static void R2_a_renewal_is_shorter_by_the_time_for_which_a_slot_has_waited(void **state)
 {
     (void)state;
     struct log_cluster *cluster = led(3);
@@ -507,7 +526,7 @@ R2_a_renewal_is_shorter_by_the_time_for_which_a_slot_has_waited_for_the_holder(v
     assert_true(gets_lease(cluster));
     assert_int_equal(reads_of(cluster, 0).holders_until, end);
     cluster_forge(cluster, 2, 0, &(struct tn_log_message){.kind = TN_LOG_LEASE_ASK, .id = 1});
-    assert_int_equal(reads_of(cluster, 0).holders_until, end + 10 * MS); /* that one has voted */
+    assert_int_equal(reads_of(cluster, 0).holders_until, end); /* also for one that has voted */
     cluster_free(cluster);
 }
 
@@ -533,6 +552,7 @@ int main(void)
         cmocka_unit_test(R2_a_holder_that_delays_commits_gets_no_lease_until_it_keeps_up),
         cmocka_unit_test(R4_a_holder_that_starts_again_is_not_waited_for),
         cmocka_unit_test(R4_a_holder_whose_place_was_given_away_is_waited_for),
+        cmocka_unit_test(R4_a_removed_holder_does_not_prolong_the_wait_for_another_one),
         cmocka_unit_test(R8_a_report_of_the_leaders_end_ends_the_lease_and_the_open_request),
         cmocka_unit_test(R8_commits_do_not_wait_for_a_holder_that_has_ended),
         cmocka_unit_test(R8_a_late_report_leaves_the_lease_of_the_next_process),
@@ -548,8 +568,7 @@ int main(void)
         cmocka_unit_test(
             R2_a_bar_doubles_up_to_eight_seconds_and_is_short_again_after_a_good_while),
         cmocka_unit_test(R7_a_holder_asks_no_majority_of_a_configuration_that_its_read_waits_for),
-        cmocka_unit_test(
-            R2_a_renewal_is_shorter_by_the_time_for_which_a_slot_has_waited_for_the_holder),
+        cmocka_unit_test(R2_a_renewal_is_shorter_by_the_time_for_which_a_slot_has_waited),
         cmocka_unit_test(R2_a_member_that_has_not_answered_a_run_gets_no_lease),
     };
     return cmocka_run_group_tests_name("log_holders", tests, NULL, NULL);
