@@ -139,6 +139,21 @@ static void Z4_a_member_that_fails_to_store_the_feature_level_is_not_sound(void 
     story_end(&story);
 }
 
+/* a is in its restart wait when the level rises. c drops the reports that show the end of it. */
+static void Z4_a_member_that_drops_reports_does_not_keep_the_former_ones(void **)
+{
+    rise_without_third();
+    const struct tn__replica *third = story.world->processes[2].replica;
+    for (uint32_t peer = 0; peer < 2; peer++) {
+        assert_int_equal(tn__replica_troubles(third, peer), TN_TROUBLE_UNKNOWN);
+    }
+    story.world->hooks.when = nullptr;
+    tn__world_do(story.world, 2, TN_JOB_LEVEL, &(struct tn__sim_disk_plan){});
+    story_pass(&story, 2 * TN_SECOND);
+    assert_int_equal(tn__replica_troubles(third, 0), 0);
+    story_end(&story);
+}
+
 /* c gets no promise, so it repeats its PREPARE. The others must not wait for that candidate. */
 static void U5_a_member_that_fails_to_store_the_feature_level_blocks_no_election(void **)
 {
@@ -160,6 +175,7 @@ int main(void)
         cmocka_unit_test(members_are_upgraded_and_go_back_under_faults),
         cmocka_unit_test(U1_the_judge_finds_a_level_that_is_not_stored),
         cmocka_unit_test(Z4_a_member_that_fails_to_store_the_feature_level_is_not_sound),
+        cmocka_unit_test(Z4_a_member_that_drops_reports_does_not_keep_the_former_ones),
         cmocka_unit_test(U5_a_member_that_fails_to_store_the_feature_level_blocks_no_election),
     };
     return TN_FEATURE_LEVEL > TN_FEATURE_LEVEL_FLOOR ? cmocka_run_group_tests(all, NULL, NULL)

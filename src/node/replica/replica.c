@@ -429,6 +429,9 @@ enum tn__frame_fault tn__replica_frame(struct tn__replica *replica, uint32_t mem
         return tn__replica_take_level_message(replica, member, bytes);
     }
     if (header->level > replica->levels.used && !tn__replica_takes_level(replica, header->level)) {
+        if (header->kind == TN_FRAME_NOTE && member < TN_MEMBERS_MAX) {
+            tn__health_forget(&replica->health, member); /* Z4: this may be a newer report */
+        }
         return TN_FRAME_FAULT_NONE; /* U5: a network may lose it, too */
     }
     if (header->level == replica->levels.used && member < TN_MEMBERS_MAX) {

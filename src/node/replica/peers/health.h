@@ -197,7 +197,7 @@ struct tn__delay_report tn__health_own_delays(const struct tn__health *health,
 tn_member_set tn__health_slow_members(const struct tn__health *health,
                                       const struct tn__health_view *view, tn_member_set voters);
 
-/* Discard a member's reports, because its connection has ended. */
+/* Discard a member's reports, because its connection has ended or its newer ones are dropped. */
 static inline void tn__health_forget(struct tn__health *health, uint32_t place)
 {
     health->delays[place] = (struct tn__delay_report){0};
