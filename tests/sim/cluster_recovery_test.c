@@ -476,6 +476,59 @@ static void N4_the_first_registration_at_a_survivor_gets_a_tagged_id(void **stat
     story_end(&story);
 }
 
+/* Returns the outcome of request 1 of a client that has not registered. */
+static enum tn__log_outcome propose_with_chosen_id(struct story *story, uint64_t id)
+{
+    struct tn__log_operation operation = {
+        .kind = TN_LOG_OPERATION_COMMAND, .command.kind = TN_LOG_COMMAND_PUT, .once_client = id};
+    operation.command.name = tn__log_judge_called(story->judge, &operation);
+    const struct tn__world_proposal once = {.client = id, .sequence = 1, .timeout_ns = TN_SECOND};
+    tn__world_propose(story->world, 0, 0, &operation.command, 1, &once);
+    story_pass(story, 2 * TN_SECOND);
+    return tn__log_judge_operation(story->judge, operation.command.name)->outcome;
+}
+
+/* The registration that bars chosen ids is only in the lost checkpoint. So the survivor cannot know
+ * that the request in its log was refused, and must not let that id begin again. */
+static void N4_a_survivor_without_its_checkpoint_ends_an_id_that_was_refused(void **)
+{
+    constexpr uint64_t ID = 1U << 30;
+    struct story story;
+    char name[TN_CHECKPOINT_NAME_BYTES];
+    story_begin_unjudged(&story, 3, 0);
+    struct tn__world *world = story.world;
+    world->options.covers = 1;
+    world->options.once_max = 4;
+    world->options.once_bytes_max = 1000;
+    world->options.keep_slots = 1;
+    world->options.checkpoint_bytes = 1U << 20;
+    story.judge = tn__log_judge_new(world);
+    story_start(&story, 3);
+    story_write_at(&story, 0);
+    struct tn__log_operation registration = {.kind = TN_LOG_OPERATION_REGISTER};
+    tn__world_register(world, 0, 0, tn__log_judge_called(story.judge, &registration), TN_SECOND);
+    for (uint32_t i = 0; i < 40; i++) {
+        story_write_at(&story, 0);
+    }
+    tn__world_checkpoint(world, 0, 0);
+    story_pass(&story, 2 * TN_SECOND);
+    assert_int_equal(propose_with_chosen_id(&story, ID), TN_LOG_OUTCOME_REFUSED);
+    story_write_at(&story, 0);
+    story_pass(&story, 2 * TN_SECOND);
+    tn__world_lose(world, 1);
+    tn__world_lose(world, 2);
+    tn__world_crash(world, 0, TN_SIM_DISK_PROCESS_ONLY, 0);
+    tn__checkpoint_name(name, 0, "");
+    assert_true(tn__sim_disk_remove(world->processes[0].data.disk, name));
+    tn__world_harmed(world, 0);
+    assert_int_equal(tn__world_recover(world, 0), TN_OK);
+    start_and_accept_loss(&story);
+    story_await_voters(&story, 1);
+    story_write_at(&story, 0);
+    assert_int_equal(propose_with_chosen_id(&story, ID), TN_LOG_OUTCOME_REFUSED);
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -494,6 +547,7 @@ int main(void)
         cmocka_unit_test(G5_a_member_that_fetches_slot_1_again_gets_the_voters_of_the_others),
         cmocka_unit_test(V4_a_single_member_that_deletes_a_damaged_group_votes_in_the_next_one),
         cmocka_unit_test(N4_the_first_registration_at_a_survivor_gets_a_tagged_id),
+        cmocka_unit_test(N4_a_survivor_without_its_checkpoint_ends_an_id_that_was_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -145,26 +145,55 @@ void tn__judge_replay_skip(struct tn__log_judge *judge, struct tn__judged_group 
     if (skip->ends_lanes) {
         group->lanes_evicted = group->lanes_count = 0;
     }
-    group->clients_count = skip->clients_count; /* a skip adds no client */
+    free(group->clients);
+    group->clients = nullptr;
+    group->clients_count = skip->clients_count;
     for (uint32_t i = 0; i < skip->clients_count; i++) {
+        group->clients = tn__grown(group->clients, i, sizeof(group->clients[0]));
         group->clients[i] = skip->clients[i];
     }
     tn__judged_slot_at(judge, group->key, skip->to)->state = group->state;
 }
 
+/* Without its checkpoint, a survivor cannot know which requests in its log were refused. So it may
+ * end an id that no client had, and takes a registered id for a chosen one. An ended id lets no
+ * request take effect. */
+static void adopt_ended_id(struct tn__log_judge *judge, struct tn__judged_group *group,
+                           const struct tn__once_client *ended)
+{
+    for (uint32_t i = 0; i < group->clients_count; i++) {
+        if (group->clients[i].client == ended->id) {
+            group->clients[i].sequence = UINT64_MAX;
+            group->clients[i].is_chosen = ended->is_chosen;
+            return;
+        }
+    }
+    bool was_used = false;
+    for (uint64_t i = 0; i < judge->operations_count; i++) {
+        was_used = was_used || judge->operations[i].once_client == ended->id;
+    }
+    if (!was_used) {
+        tn__world_object(judge->world, TN_WORLD_NONE, "N4",
+                         "a survivor ends the id %" PRIu64 ", which no request has had", ended->id);
+    }
+    group->clients = tn__grown(group->clients, group->clients_count, sizeof(group->clients[0]));
+    group->clients[group->clients_count++] = (struct tn__judged_client){
+        .client = ended->id, .sequence = UINT64_MAX, .is_chosen = ended->is_chosen};
+}
+
 /* A survivor may end once-only ids. inv.P5 still judges that no request has its effect twice. */
-static void follow_ended_ids(struct tn__judged_group *group, const struct tn__once *once)
+static void follow_ended_ids(struct tn__log_judge *judge, struct tn__judged_group *group,
+                             const struct tn__once *once)
 {
     for (uint32_t i = group->clients_count; i > 0; i--) {
-        struct tn__judged_client *client = &group->clients[i - 1];
-        const struct tn__once_client *kept = tn__once_next(once, NULL);
-        while (kept != NULL && kept->id != client->client) {
-            kept = tn__once_next(once, kept);
+        if (!tn__once_knows(once, group->clients[i - 1].client)) {
+            group->clients[i - 1] = group->clients[--group->clients_count];
         }
-        if (kept == NULL) {
-            *client = group->clients[--group->clients_count];
-        } else if (kept->sequence == UINT64_MAX) {
-            client->sequence = UINT64_MAX;
+    }
+    for (const struct tn__once_client *kept = tn__once_next(once, nullptr); kept != nullptr;
+         kept = tn__once_next(once, kept)) {
+        if (kept->sequence == UINT64_MAX) {
+            adopt_ended_id(judge, group, kept);
         }
     }
     group->reserved_upto = once->reserved_upto;
@@ -172,10 +201,11 @@ static void follow_ended_ids(struct tn__judged_group *group, const struct tn__on
 
 /* Take over what the survivor is free to choose. If its machine was ahead, its log may have lacked
  * requests, and the record of the window and the mode (G7). */
-static void follow_choices(struct tn__judged_group *group, const struct tn__system_state *system)
+static void follow_choices(struct tn__log_judge *judge, struct tn__judged_group *group,
+                           const struct tn__system_state *system)
 {
     if (group->origin.ahead != 0) {
-        follow_ended_ids(group, &system->once);
+        follow_ended_ids(judge, group, &system->once);
         group->lanes_count = system->lanes.count != 0 ? group->lanes_count : 0;
     }
     if (group->origin.ahead != 0 || group->recorded_in == 0) {
@@ -248,7 +278,7 @@ void tn__judge_skip(struct tn__log_judge *judge, const struct tn__sight *sight, 
         BROKEN("G4.kept", SLOT " of group %u is lost", group->origin.kept_min, sight->group);
     }
     if (sight->system != NULL && !group->has_first_state) {
-        follow_choices(group, sight->system);
+        follow_choices(judge, group, sight->system);
     }
     add_skip(judge, group, slot);
 }
