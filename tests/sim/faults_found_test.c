@@ -4,11 +4,13 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
 
 #include <cmocka.h>
 
 #include <tenure/error.h>
 
+#include "sim/judges/digest_judge.h"
 #include "sim/world/world_digests.h"
 #include "sim/world/world_service.h"
 #include "support/judged_world.h"
@@ -189,6 +191,46 @@ static void C5_a_flipped_bit_is_still_excused_after_a_restart(void **state)
     judged_end(state);
 }
 
+/* Member 2 has a lasting fault, and needs a copy of the state when the bit flips. */
+static void flip_beside_lagging_member(uint64_t seed)
+{
+    const struct tn__world_options options = {.seed = seed,
+                                              .nodes_count = 3,
+                                              .groups_count = 1,
+                                              .modes = {TN_LOG_MODE_FREE},
+                                              .covers = 1,
+                                              .has_files = 1,
+                                              .checkpoint_bytes = 1,
+                                              .keep_slots = 1,
+                                              .compare_ns = 86400 * TN_SECOND,
+                                              .log = {.window_slots = 8, .retain_slots = 16},
+                                              .lease = three().lease};
+    judged_begin(&options, nullptr);
+    struct tn__digest_judge *digests = tn__digest_judge_new(world);
+    judged_start();
+    judged_run(TN_SECOND);
+    tn__world_crash(world, 2, TN_SIM_DISK_PROCESS_ONLY, 0);
+    for (uint32_t i = 0; i < 60; i++) {
+        judged_put(0, i);
+        judged_run(TN_SECOND / 4);
+    }
+    assert_int_equal(tn__world_start(world, 2), TN_OK);
+    world->lasting = 1U << 2;
+    tn__digest_judge_try(digests, 60 * TN_SECOND);
+    judged_run(10 * TN_SECOND);
+    assert_int_equal(world->counts.changes[TN_CHANGE_FLIP_FOUND], 1);
+    judged_end(nullptr);
+    free(digests);
+}
+
+/* The seeds flip the bit at each of the two other members. */
+static void C5_a_member_that_lags_does_not_copy_the_flipped_bit(void **)
+{
+    for (uint64_t seed = 1; seed <= 6; seed++) {
+        flip_beside_lagging_member(seed);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -196,6 +238,7 @@ int main(void)
         cmocka_unit_test(F1_what_waited_for_a_record_passed_over_is_not_said_after_the_next),
         cmocka_unit_test(N4_a_member_forwards_again_when_its_machine_was_started_after_a_year),
         cmocka_unit_test(C5_a_flipped_bit_is_still_excused_after_a_restart),
+        cmocka_unit_test(C5_a_member_that_lags_does_not_copy_the_flipped_bit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

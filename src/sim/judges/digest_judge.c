@@ -154,6 +154,22 @@ static bool accepts_checkpoint_request(const struct tn__digest_judge *judge)
     return group->executor->transfer.sender.heard != 0;
 }
 
+/* A member with a lasting fault need not have converged. If it copied the victim's state, the two
+ * would agree, and no comparison could show the wrong one. So its fault becomes a pause. */
+static void pause_lagging_members(const struct tn__digest_judge *judge)
+{
+    struct tn__world *world = judge->world;
+    uint64_t slot = tn__executor_executed(executor_of(judge, judge->victim));
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        if (tn__world_stays_faulty(world, i) && tn__world_runs(world, i) &&
+            tn__world_serves(world, i, judge->group) &&
+            !tn__world_is_outside(world, i, judge->group) &&
+            tn__executor_executed(executor_of(judge, i)) < slot) {
+            tn__world_pause(world, i);
+        }
+    }
+}
+
 void tn__digest_judge_try(struct tn__digest_judge *judge, tn_time patience)
 {
     struct tn__world *world = judge->world;
@@ -170,6 +186,7 @@ void tn__digest_judge_try(struct tn__digest_judge *judge, tn_time patience)
         judge->victim = (uint32_t)tn__random_below(&world->random, world->nodes_count);
     } while ((judge->sound >> judge->victim & 1U) == 0);
     judge->flipped = world->processes[judge->victim].id;
+    pause_lagging_members(judge);
     tn__world_show_fault(world, judge->victim, "a bit of its state flips");
     tn__world_flip_bit(&world->processes[judge->victim].groups[judge->group]);
     request_comparison(judge, (uint32_t)__builtin_ctz(judge->sound));

@@ -12,8 +12,8 @@
 /* The caller frees it with free(). */
 struct tn__digest_judge *tn__digest_judge_new(struct tn__world *world);
 
-/* Flip a bit, and judge what follows. The members have converged, and no client writes. The state
- * stays wrong, so this ends the run. */
+/* Flip a bit, and judge what follows. The sound members have converged, no change of the members
+ * is pending, and no client writes. The state stays wrong, so this ends the run. */
 void tn__digest_judge_try(struct tn__digest_judge *judge, tn_time patience);
 
 #endif
