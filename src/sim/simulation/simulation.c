@@ -474,6 +474,18 @@ static void restart_all(struct tn__simulation *simulation)
     }
 }
 
+/* The restart may have decided an order with an unknown outcome, which gives a group a new member
+ * or a new state. */
+static void try_flipped_bit(struct tn__simulation *simulation)
+{
+    if (simulation->world->options.compare_ns != 0 && simulation->swarm.world.changes != 0 &&
+        !(are_settled(simulation) && tn__simulation_are_equal(simulation))) {
+        await_members(simulation);
+        tn__simulation_await_equality(simulation, tn__simulation_are_equal, "restart");
+    }
+    tn__digest_judge_try(simulation->digests, PATIENCE_NS);
+}
+
 static void run_after_faults(struct tn__simulation *simulation)
 {
     heal(simulation);
@@ -487,7 +499,8 @@ static void run_after_faults(struct tn__simulation *simulation)
                          tn__faults_round_trip_ns(&simulation->swarm.faults));
     if (!has_failed(simulation) && !simulation->swarm.spares_last_crash) {
         restart_all(simulation);
-        tn__digest_judge_try(simulation->digests, PATIENCE_NS);
+        tn__simulation_try_stored_ages(simulation);
+        try_flipped_bit(simulation);
     }
 }
 

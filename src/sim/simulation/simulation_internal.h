@@ -117,6 +117,12 @@ void tn__simulation_try_store(struct tn__simulation *simulation);
 /* Run until all sound members have converged, and serve etcd's clients. */
 void tn__simulation_await_stores(struct tn__simulation *simulation);
 
+/* In some seeds with a store, restart all members twice in order. A lease must keep its age. */
+void tn__simulation_try_stored_ages(struct tn__simulation *simulation);
+
+/* Stop all members in order and at the same time, and start them again. */
+void tn__simulation_restart_members(struct tn__simulation *simulation);
+
 /* Stop a member in order, and start it again. */
 void tn__simulation_restart_member(struct tn__simulation *simulation, uint32_t process);
 

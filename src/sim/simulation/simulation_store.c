@@ -59,17 +59,22 @@ static void connect_restarted(struct tn__world *world, uint32_t process)
 }
 
 /* Run until the orderly stop of the process has ended. */
-static void stop_member(struct tn__simulation *simulation, uint32_t process)
+static void await_stop(struct tn__simulation *simulation, uint32_t process)
 {
     struct tn__world *world = simulation->world;
     tn_time until = world->now + stretched(simulation, 2 * TN_STOP_NS);
-    tn__world_close(world, process);
     while (tn__world_is_up(world, process) && tn__world_step(world, until)) {
     }
     if (tn__world_is_up(world, process)) {
         tn__world_object(world, process, "restart", "an orderly stop does not end in time");
         tn__world_crash(world, process, TN_SIM_DISK_PROCESS_ONLY, 0);
     }
+}
+
+static void stop_member(struct tn__simulation *simulation, uint32_t process)
+{
+    tn__world_close(simulation->world, process);
+    await_stop(simulation, process);
 }
 
 void tn__simulation_restart_member(struct tn__simulation *simulation, uint32_t process)
@@ -80,6 +85,21 @@ void tn__simulation_restart_member(struct tn__simulation *simulation, uint32_t p
     }
     tn_assert(tn__world_start(simulation->world, process) == TN_OK);
     connect_restarted(simulation->world, process);
+}
+
+void tn__simulation_restart_members(struct tn__simulation *simulation)
+{
+    struct tn__world *world = simulation->world;
+    for (uint32_t i = 0; i < world->options.nodes_count; i++) {
+        tn__world_close(world, i);
+    }
+    for (uint32_t i = 0; i < world->options.nodes_count; i++) {
+        await_stop(simulation, i);
+    }
+    for (uint32_t i = 0; i < world->options.nodes_count; i++) {
+        tn_assert(tn__world_start(world, i) == TN_OK);
+        connect_restarted(world, i);
+    }
 }
 
 /* The judge sees to it that this prolongs no lease. */
