@@ -100,15 +100,14 @@ struct tn__watch_event tn__watch_check_event(const struct tn__watch_stream *stre
     return event;
 }
 
-int64_t tn__watch_change_revision(const json_t *changes, size_t index)
+static int64_t read_change_revision(const void *changes, size_t index)
 {
     return tn__json_integer(json_object_get(json_array_get(changes, index), "kv"), "mod_revision");
 }
 
-bool tn__watch_change_has_more(const json_t *changes, size_t index)
+struct tn__watch_changes tn__watch_changes_of(const json_t *changes)
 {
-    return index + 1 < json_array_size(changes) && tn__watch_change_revision(changes, index + 1) ==
-                                                       tn__watch_change_revision(changes, index);
+    return (struct tn__watch_changes){changes, json_array_size(changes), read_change_revision};
 }
 
 static void count_change(struct tn__watch_event *event, const json_t *change)

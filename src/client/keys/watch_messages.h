@@ -5,6 +5,7 @@
 #include <jansson.h>
 
 #include "client/keys/streams.h"
+#include "client/protocol/watch_changes.h"
 #include "client/protocol/watch_stream.h"
 
 /* At most so many bytes of a stream's request are for a watcher of this range. */
@@ -45,10 +46,7 @@ void tn__watch_decoding_stop(struct tn__watch_decoding *decoding);
 struct tn__watch_message tn__watch_message_of(const struct tn__watch_decoding *decoding,
                                               const json_t *result);
 
-/* The revision of a change; 0: there is none at this index. */
-int64_t tn__watch_change_revision(const json_t *changes, size_t index);
-
-/* Does a change of the same revision follow this one? */
-bool tn__watch_change_has_more(const json_t *changes, size_t index);
+/* A view of the array `events` of a message. */
+struct tn__watch_changes tn__watch_changes_of(const json_t *changes);
 
 #endif

@@ -338,9 +338,9 @@ static int read_item(struct tn_watch *watch, struct tn__why why)
     const struct tn__batch *batch = watch->batch;
     bool is_change = batch->kind == TN_BATCH_CHANGES;
     const json_t *items = json_object_get(batch->json, is_change ? "events" : "kvs");
-    while (is_change && watch->read_count + 1 < json_array_size(items) &&
-           tn__watch_change_revision(items, watch->read_count) < batch->base.first) {
-        watch->read_count++; /* W6 */
+    const struct tn__watch_changes changes = tn__watch_changes_of(items);
+    if (is_change) {
+        watch->read_count = tn__watch_changes_skip(&changes, watch->read_count, batch->base.first);
     }
     const json_t *item = json_array_get(items, watch->read_count);
     free(watch->pair);
@@ -354,7 +354,7 @@ static int read_item(struct tn_watch *watch, struct tn__why why)
                 : batch->kind == TN_BATCH_LIST_END ? TN_WATCH_LIST_END
                 : is_deleted                       ? TN_WATCH_DELETE
                                                    : TN_WATCH_PUT,
-        .more = is_change ? tn__watch_change_has_more(items, watch->read_count)
+        .more = is_change ? tn__watch_changes_have_more(&changes, watch->read_count)
                           : batch->kind != TN_BATCH_LIST_END,
         .pair = *watch->pair};
     if (item == nullptr) {

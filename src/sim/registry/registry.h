@@ -31,6 +31,7 @@
  *   watch.list        the pages of a list are the keys of one revision
  *   watch.changes     a watcher gets each change once and in order, and none from a new cluster.
  *                     Its position passes no change that it lacks (W1, W3, W4, W6)
+ *   watch.more        the flag `more` is clear only at the last change of a revision
  *   watch.reset       it reports a store that has gone back or is foreign only after a loss (W2)
  *   watch.touch       it is in touch for at most two timeouts from a moment at which the store had
  *                     its reader's copy, and from the arrival of a message. Then it warns (W5)

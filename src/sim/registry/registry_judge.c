@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "client/protocol/watch_changes.h"
 #include "common/base/assert.h"
 #include "server/kv/kv_internal.h"
 #include "sim/registry/registry_internal.h"
@@ -214,6 +215,11 @@ void tn__registry_judge_list(const struct tn__registry_watcher *watcher)
     }
 }
 
+static int64_t read_revision(const void *message, size_t index)
+{
+    return ((const struct tn__etcd_watch_response *)message)->events.at[index].kv->mod_revision;
+}
+
 /* The model no longer has the history of a lost cluster, whose last messages may still arrive. */
 void tn__registry_judge_delivery(struct tn__registry_watcher *watcher,
                                  const struct tn__etcd_watch_response *message,
@@ -227,11 +233,9 @@ void tn__registry_judge_delivery(struct tn__registry_watcher *watcher,
         return;
     }
     const struct tn__etcd_event *due = find_due(watcher);
-    for (size_t i = 0; i < message->events.count; i++) {
+    const struct tn__watch_changes changes = {message, message->events.count, read_revision};
+    for (size_t i = tn__watch_changes_skip(&changes, 0, first); i < changes.count; i++) {
         const struct tn__etcd_pair *got = message->events.at[i].kv;
-        if (got->mod_revision < first) {
-            continue;
-        }
         if (due == NULL || due->kv->mod_revision != got->mod_revision ||
             tn__span_compare(due->kv->key, got->key) != 0) {
             BREAKS("watch.changes", "revision %" PRId64 " is delivered after %" PRId64,
@@ -240,6 +244,11 @@ void tn__registry_judge_delivery(struct tn__registry_watcher *watcher,
         }
         watcher->delivered = got->mod_revision;
         due = find_change(tn__service_judge_model(registry->store), due + 1);
+        bool has_more = due != nullptr && due->kv->mod_revision == got->mod_revision;
+        if (tn__watch_changes_have_more(&changes, i) != has_more) {
+            BREAKS("watch.more", "a reader is told that revision %" PRId64 " %s", got->mod_revision,
+                   has_more ? "is complete" : "has a further change");
+        }
     }
 }
 

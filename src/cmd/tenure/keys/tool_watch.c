@@ -31,9 +31,10 @@ static bool print_events(const struct tn__tool *tool, json_t *result, bool is_li
     json_t *event;
     size_t i;
     if (tool->json) {
+        const struct tn__watch_changes changes = tn__watch_changes_of(events);
         json_array_foreach(events, i, event)
         {
-            if ((is_list || tn__watch_change_has_more(events, i)) &&
+            if ((is_list || tn__watch_changes_have_more(&changes, i)) &&
                 json_object_set_new(event, "more", json_true()) != 0) {
                 return false;
             }
