@@ -336,7 +336,7 @@ bool tn__world_settle_group(struct tn__world *world, uint32_t index, uint32_t ke
         tn__sim_turn_end(process);
         return false;
     }
-    if (tn__sim_store_open_group(group) != TN_OK) { /* the program ends, and its start fails, too */
+    if (tn__sim_reopen_group(group) != TN_OK) { /* the program ends, and its start fails, too */
         tn_assert(process->refused_groups != 0);
         tn__sim_apply_close(group);
         tn__world_crash(world, index, TN_SIM_DISK_PROCESS_ONLY, 0);

@@ -91,6 +91,57 @@ int tn__sim_discard(struct tn__world_group *group)
     return tn__sim_survives(process) ? error : TN_ERROR_IO;
 }
 
+/* ---- A failed opening (G13.failed) ----------------------------------------------------------- */
+
+/* An opening that writes a checkpoint has about so many operations of the disk. */
+constexpr uint64_t OPENING_OPERATIONS = 32;
+
+static int empty_registers(void *registers, uint32_t)
+{
+    *(struct tn__registers *)registers = (struct tn__registers){};
+    return TN_OK;
+}
+
+/* The world gives each opening new registers. A real program keeps its machines, so `kept` stands
+ * for what they have between the two openings. */
+static void undo_opening(struct tn__world_group *group)
+{
+    struct tn__world_process *process = group->process;
+    struct tn__registers kept = group->registers;
+    const struct tn_state_machine machine = {.data = &kept, .discard_state = empty_registers};
+    const struct tn__discarding discarding = {group->index, &machine, 1};
+    char reason[TN_WHY_BYTES_MAX + 1];
+    struct tn__text why;
+    tn__text_init(&why, reason, sizeof(reason));
+    tn__sim_apply_close(group);
+    if (kept.executions != 0) {
+        tn__world_show_fault(process->world, process->index, "an opening fails after its values");
+    }
+    if (tn__discarding_undo_opening(&discarding, &why) != TN_OK || kept.executions != 0) {
+        tn__world_object(process->world, process->index, "G13.failed",
+                         "it opens group %u with values of a failed opening", group->index);
+    }
+}
+
+int tn__sim_reopen_group(struct tn__world_group *group)
+{
+    struct tn__world_process *process = group->process;
+    struct tn__world *world = process->world;
+    if (world->options.covers != 0 || !tn__world_discards(world, process->index, group->index)) {
+        return tn__sim_store_open_group(group);
+    }
+    const struct tn__sim_disk_plan faults = {
+        .fail_at = 1 + tn__random_below(&world->random, OPENING_OPERATIONS)};
+    tn__sim_disk_arm(process->data.disk, &faults);
+    int error = tn__sim_store_open_group(group);
+    tn__sim_disk_arm(process->data.disk, &(struct tn__sim_disk_plan){});
+    if (error != TN_ERROR_IO) {
+        return error;
+    }
+    undo_opening(group);
+    return tn__sim_store_open_group(group);
+}
+
 void tn__sim_judge_discarding(struct tn__world_group *group)
 {
     struct tn__world_process *process = group->process;
