@@ -113,6 +113,16 @@ static tn_member_set find_only_copies(const struct tn__seen_group *group, tn_mem
     return group->only_copy & (is_kept ? group->placement.voters : TN_ALL_MEMBERS);
 }
 
+/* Z6: the full voters that stay, and are about to get all that the only copy has. A leader leaves
+ * such a member out of its list of copies until it has heard from it, or while it fetches slots. */
+static tn_member_set find_coming_copies(const struct tn__seen_group *group,
+                                        tn_member_set full_voters, tn_member_set only_copies)
+{
+    tn_member_set able = ~tn__unsound(group) & ~group->soundness.behind;
+    bool is_there = only_copies != 0 && (only_copies & group->soundness.absent) == 0;
+    return is_there ? full_voters & able & ~only_copies & ~group->placement.leaving : 0;
+}
+
 /* X6, G11: would a group's data go with a member? `removed` begin to leave. `replaced` are taken
  * for lost, so they can't hand a group over. */
 static struct tn__order_verdict check_copies(const struct tn__seen *seen, tn_member_set removed,
@@ -129,6 +139,10 @@ static struct tn__order_verdict check_copies(const struct tn__seen *seen, tn_mem
             sole == 0 && (needed & group->soundness.absent) != 0 && group->unheard != 0;
         if (is_uncertain) {
             return delay_order(tn__obstacle_of(seen, TN_OBSTACLE_UNCONFIRMED, key, group->unheard));
+        }
+        tn_member_set coming = find_coming_copies(group, full, needed);
+        if (coming != 0) {
+            return delay_order(tn__obstacle_of(seen, TN_OBSTACLE_CATCHING_UP, key, coming));
         }
         if (needed != 0) {
             return refuse_order(seen, TN_ERROR_ONLY_COPY, TN_OBSTACLE_ONLY_COPY, key, needed);

@@ -676,6 +676,10 @@ static void Z3_an_order_is_accepted_only_if_it_would_end(void **)
         {"a b c(absent)", "c", "join c", "ONLY_COPY only_copy 7 c"},
         {"a b c(leaving,absent)", "c a(learner)", "join c", "ONLY_COPY only_copy 7 c"},
         {"a(absent) b c(witness)", "[on_all] a(only_copy)", "remove a", "ONLY_COPY only_copy 7 a"},
+        /* Z6: the leader is new, or b fetches a few slots. */
+        {"a b c(witness)", "[on_all] a(only_copy)", "remove a", "wait catching_up 7 b"},
+        {"a b c(witness)", "[on_all] a(only_copy) b(behind)", "remove a",
+         "ONLY_COPY only_copy 7 a"},
         {"a b(absent) c(witness)", "[on_all] b(only_copy) c(unconfirmed)", "join b",
          "wait unconfirmed 7 c"},
         {"a b(absent) c(witness)", "a b(learner,only_copy) c(unconfirmed)", "join b", "leaving: b"},
