@@ -15,7 +15,6 @@ static struct blocking *heed_wakes(struct tn__task *task)
 {
     struct blocking *blocking = task->context;
     tn__task_heed(task, blocking->http->wake);
-    tn__task_heed(task, blocking->http->second_wake);
     return blocking;
 }
 

@@ -97,7 +97,7 @@ static bool may_log_in(const struct tn__http *http, const struct tn__http_login 
 int tn__http_open(struct tn__http *http, const char *endpoint, const struct tn__http_tls *tls)
 {
     memset(http, 0, sizeof(*http));
-    http->socket = http->wake = http->second_wake = -1;
+    http->socket = http->wake = -1;
     http->body_bytes_max = TN_HTTP_BODY_BYTES_MAX;
     if (tls != NULL) {
         http->tls = *tls;
@@ -229,7 +229,7 @@ struct tn__http *tn__http_set_aside(struct tn__http *http)
     }
     *aside = *http;
     aside->own_pool = NULL;
-    aside->wake = aside->second_wake = -1;
+    aside->wake = -1;
     http->body = (struct tn__http_body){};
     forget_connection(http);
     return aside;

@@ -140,7 +140,6 @@ struct tn__http {
     const char *server; /* what messages call it; NULL: a member */
     bool speaks_http2;  /* the caller has its own frames for this connection */
     int wake;           /* a descriptor that cancels the blocking functions; -1: none */
-    int second_wake;    /* the same */
     /* A held lock depends on the requests. They wait for no other handshake, and have their own
      * bound on the requests in flight (pool.h). */
     bool is_urgent;

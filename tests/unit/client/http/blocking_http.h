@@ -14,7 +14,6 @@ static inline int step_blocking_http(struct tn__task *task)
 {
     const struct blocking_http *blocking = task->context;
     tn__task_heed(task, blocking->http->wake);
-    tn__task_heed(task, blocking->http->second_wake);
     return blocking->answer != nullptr
                ? tn__http_step(blocking->http, task, blocking->answer)
                : tn__http_step_drain(blocking->http, task, blocking->deadline);

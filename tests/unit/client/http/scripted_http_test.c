@@ -183,10 +183,10 @@ static void only_a_fault_of_the_server_ends_the_idle_connections(void **)
     assert_false(http.is_silent || http.needs_new);
 
     open_two_connections();
-    http.second_wake = eventfd(1, 0);
+    http.wake = eventfd(1, 0);
     get("a GET /", "HANG", TN_ERROR_CANCELLED);
-    close(http.second_wake);
-    http.second_wake = -1;
+    close(http.wake);
+    http.wake = -1;
     assert_string_equal(open_connections(), "a");
 
     open_two_connections();
