@@ -140,9 +140,10 @@ struct tn__http {
     const char *server; /* what messages call it; NULL: a member */
     bool speaks_http2;  /* the caller has its own frames for this connection */
     int wake;           /* a descriptor that cancels the blocking functions; -1: none */
-    /* A held lock depends on the requests. They wait for no other handshake, and have their own
+    /* A held lock depends on the requests. They wait for no ordinary handshake, and have their own
      * bound on the requests in flight (pool.h). */
     bool is_urgent;
+    bool is_for_stream; /* the connection will carry a stream, so it does not return soon */
     /* The requests neither wait for such a bound nor count against it. That is for the few shared
      * renewals, which are also urgent, and for a request whose answer waits for another client. */
     bool is_unbounded;
@@ -174,6 +175,16 @@ struct tn__http {
     struct tn__http_operation *operation; /* NULL: none */
     char why[TN_HTTP_WHY_BYTES]; /* a sentence about the last failure */
 };
+
+/* The ranks of pool.h, the highest first. */
+enum tn__http_rank : uint8_t { TN_RANK_RENEWAL, TN_RANK_ADOPTION, TN_RANK_ORDINARY, TN_RANKS };
+
+static inline enum tn__http_rank tn__http_rank_of(const struct tn__http *http)
+{
+    return !http->is_urgent      ? TN_RANK_ORDINARY
+           : http->is_for_stream ? TN_RANK_ADOPTION
+                                 : TN_RANK_RENEWAL;
+}
 
 struct tn__http_answer {
     int status;

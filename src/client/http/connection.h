@@ -36,7 +36,9 @@ struct tn__connection {
     bool is_new;       /* its present owner has begun it, and has had no answer on it */
 
     /* Under the pool's mutex. */
-    bool is_parked; /* it is in progress, and no request drives it */
+    enum tn__http_rank rank; /* of the request that has begun it */
+    bool is_parked;          /* it is in progress, and no request drives it */
+    bool is_for_renewals;    /* a renewal has borrowed it */
     struct tn__connection *next;
 };
 

@@ -278,6 +278,9 @@ static int end_login(struct tn__http *http, struct tn__http_operation *operation
 /* The head of an answer has come. */
 static int end_stage(struct tn__http *http, struct tn__http_operation *operation)
 {
+    if (tn__http_rank_of(http) == TN_RANK_ADOPTION && http->response.status == 200) {
+        tn__pool_note_adoption(http);
+    }
     if (http->response.status == 401 && http->tls.login != nullptr && !is_login(operation) &&
         !operation->has_logged_in && (!http->is_once || is_login_demand(http))) {
         tn__http_reject_token(http);

@@ -83,7 +83,7 @@ struct tn__pool_endpoint *tn__pool_find(struct tn__pool *pool, const struct tn__
     endpoint->speaks_http2 = http->speaks_http2;
     for (int i = 0; i < TN_POOL_CLASSES; i++) {
         endpoint->bounds[i].count_max =
-            i == TN_POOL_URGENT ? TN_POOL_URGENT_IN_FLIGHT_MAX : TN_POOL_IN_FLIGHT_MAX;
+            i < TN_RANK_ORDINARY ? TN_POOL_URGENT_IN_FLIGHT_MAX : TN_POOL_IN_FLIGHT_MAX;
         TAILQ_INIT(&endpoint->bounds[i].queue);
     }
     return endpoint;
@@ -92,12 +92,12 @@ struct tn__pool_endpoint *tn__pool_find(struct tn__pool *pool, const struct tn__
 void tn__pool_wake_first(const struct tn__pool_endpoint *endpoint,
                          const struct tn__pool_waiter *own)
 {
-    uint64_t woken = 0;
+    uint64_t woken[TN_RANKS] = {};
     for (const struct tn__pool_waiter *waiter = endpoint->waiters; waiter != NULL;
          waiter = waiter->next) {
         uint64_t queue = waiter->queued != 0 ? waiter->queued : UINT64_C(1) << 32;
-        if (waiter != own && (woken & queue) == 0) {
-            woken |= queue;
+        if (waiter != own && (woken[waiter->rank] & queue) == 0) {
+            woken[waiter->rank] |= queue;
             tn__task_wake(waiter->task);
         }
     }
@@ -219,7 +219,7 @@ void tn__pool_offer(struct tn__pool *pool, struct tn__connection *connection)
     tn__lock_endpoints_note(&endpoint->choice, tn__pool_address_index(&connection->route), false);
     connection->is_new = false;
     struct tn__pool_waiter *waiter = endpoint->waiters;
-    while (waiter != NULL && (waiter->handed != NULL || !waiter->takes_idle)) {
+    while (waiter != NULL && (waiter->handed != NULL || !tn__pool_suits(connection, waiter))) {
         waiter = waiter->next;
     }
     if (waiter != NULL) {
@@ -251,6 +251,22 @@ bool tn__pool_has_answered(const struct tn__http *http, tn_time since)
     (void)tn__pool_lock(http->tls.pool);
     const struct tn__pool_endpoint *endpoint = tn__pool_find(http->tls.pool, http);
     bool has_answered = endpoint != NULL && endpoint->answered_at > since;
+    tn__pool_unlock(http->tls.pool);
+    return has_answered;
+}
+
+void tn__pool_note_adoption(const struct tn__http *http)
+{
+    http->connection->route.endpoint->adopted_at = tn__pool_lock(http->tls.pool);
+    note_answer(http->tls.pool, http->connection);
+    tn__pool_unlock(http->tls.pool);
+}
+
+bool tn__pool_has_answered_adoption(const struct tn__http *http, tn_time since)
+{
+    (void)tn__pool_lock(http->tls.pool);
+    const struct tn__pool_endpoint *endpoint = tn__pool_find(http->tls.pool, http);
+    bool has_answered = endpoint != nullptr && endpoint->adopted_at > since;
     tn__pool_unlock(http->tls.pool);
     return has_answered;
 }

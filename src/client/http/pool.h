@@ -15,6 +15,9 @@
  * do not block (pool_borrow.h). Meanwhile it is a *waiter*, and takes the first connection that
  * becomes ready or is returned. Each use of the pool closes what has expired.
  *
+ * A request has one of three *ranks*. An urgent one for a stream is an *adoption*, each other urgent
+ * one counts as a *renewal*, and the rest is ordinary. A waiter of a higher rank is served first.
+ *
  * Invariants
  *   1  A connection has one owner: the pool, the call that drives it, or a struct tn__http.
  *   2  An idle connection has no unread answer, and has the present TLS context. It has worked
@@ -22,12 +25,15 @@
  *   3  An endpoint has no idle connection while a waiter would take one.
  *   4  A request begins a connection only while fewer than TN_POOL_ATTEMPTS_MAX are in progress to
  *      that address. Handshakes delay the server's answers, and so cause more handshakes. So fewer
- *      begin at once to a near server, and only one after a timeout. Urgent requests are exempt.
+ *      begin at once to a near server, and only one after a timeout. An urgent request waits only
+ *      for the young TLS handshakes of its own rank, and a shared renewal for none.
  *   5  No thread holds the mutex while it waits for the network, or reads a file.
  *   6  A request borrows only while fewer than a bound of its class are in flight to the endpoint.
  *      The others queue in their order. So the descriptors and the waiters stay few, however many
  *      calls and locks there are. A stream is in flight until its head has come. A request that
- *      `is_unbounded` is so until it has its connection, or never if it is also urgent. */
+ *      `is_unbounded` is so until it has its connection, or never if it is also urgent.
+ *   7  No stream takes a connection that a renewal has borrowed. In a failover many streams wait
+ *      for connections, so each renewal would otherwise need a handshake. */
 #ifndef TN_CLIENT_POOL_H
 #define TN_CLIENT_POOL_H
 
@@ -39,7 +45,7 @@
 
 /* The bounds of invariant 6. */
 constexpr uint32_t TN_POOL_IN_FLIGHT_MAX = 64;
-constexpr uint32_t TN_POOL_URGENT_IN_FLIGHT_MAX = 32;
+constexpr uint32_t TN_POOL_URGENT_IN_FLIGHT_MAX = 32; /* for each of the two ranks */
 
 /* Less than the 60 s after which a member, and many a proxy, closes an idle connection. */
 #define TN_POOL_IDLE_NS (30 * TN_SECOND)
@@ -61,6 +67,12 @@ void tn__pool_return(struct tn__pool *pool, struct tn__connection *connection);
 
 /* Has any call that has returned its connection got an answer from this endpoint `since` then? */
 bool tn__pool_has_answered(const struct tn__http *http, tn_time since);
+
+/* The head of an adoption's answer has come on the connection of `http`. */
+void tn__pool_note_adoption(const struct tn__http *http);
+
+/* Has any adoption got an answer from this endpoint `since` then? */
+bool tn__pool_has_answered_adoption(const struct tn__http *http, tn_time since);
 
 /* A request that began `since` then was cancelled before its answer. A program may cancel each call
  * before its timeout, so these waits add up. True: their sum counts as a timeout. */

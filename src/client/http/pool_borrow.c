@@ -122,33 +122,41 @@ static void park(struct tn__borrower *borrower, struct tn__connection *connectio
 
 /* One handshake keeps the client busy, and one the server. Further ones are only of use while those
  * are on the network. An address that has not answered yet counts as near as the last one. */
-static uint64_t young_attempts_max(const struct tn__borrower *borrower,
-                                   const struct tn__pool_address *target, tn_time now)
+static uint64_t useful_attempts_max(const struct tn__borrower *borrower,
+                                    const struct tn__pool_address *target)
 {
-    if (target->timeout_at != 0 && now < target->timeout_at + SLOW_NS) {
-        return 1;
-    }
     tn_time trip_ns = target->trip_ns != 0 ? target->trip_ns : borrower->pool->trip_ns;
     return borrower->http->secure && trip_ns != 0 ? 2 + trip_ns / HANDSHAKE_NS
                                                   : TN_POOL_ATTEMPTS_MAX;
 }
 
-/* Invariant 4. */
+/* Invariant 4. Many handshakes at once all end late, and each step of a renewal waits behind all of
+ * them, in the loop and at the server. Urgent requests get twice the useful number, because some of
+ * their handshakes may hang at a frozen member behind a load balancer. */
 static bool may_begin(const struct tn__borrower *borrower, uint32_t index, tn_time now)
 {
+    const struct tn__http *http = borrower->http;
     const struct tn__pool_address *target = &borrower->endpoint->addresses[index];
     uint32_t count = 0;
     uint32_t young_count = 0;
+    uint32_t rivals_count = 0; /* young own ones of this rank, unless a later one is ready */
     for (const struct tn__connection *connection = borrower->endpoint->attempts; connection != NULL;
          connection = connection->next) {
         if (tn__socket_address_equals(&connection->route.address, &target->address)) {
+            bool is_young = now < connection->begun_at + STAGGER_NS;
             count++;
-            young_count += now < connection->begun_at + STAGGER_NS;
+            young_count += is_young;
+            rivals_count += is_young && connection->rank == borrower->waiter.rank &&
+                            connection->is_new && connection->begun_at >= target->overtaken_at;
         }
     }
+    uint64_t useful_max = useful_attempts_max(borrower, target);
+    bool is_slow = target->timeout_at != 0 && now < target->timeout_at + SLOW_NS;
     return borrower->driven_count < TN_POOL_DRIVEN_MAX &&
-           (borrower->http->is_urgent || (count < TN_POOL_ATTEMPTS_MAX &&
-                                          young_count < young_attempts_max(borrower, target, now)));
+           (http->is_urgent
+                ? !http->secure || http->is_unbounded || borrower->waiter.task == NULL ||
+                      rivals_count < 2 * useful_max
+                : count < TN_POOL_ATTEMPTS_MAX && young_count < (is_slow ? 1 : useful_max));
 }
 
 static uint32_t count_addresses_left(const struct tn__borrower *borrower)
@@ -178,6 +186,7 @@ static int begin_own(struct tn__borrower *borrower, struct tn__task *task, tn_ti
     if (connection == NULL) {
         return tn__http_fail_shortage(borrower->http);
     }
+    connection->rank = borrower->waiter.rank;
     borrower->waiter.queued = 0;
     borrower->driven[borrower->driven_count++] = connection;
     connection->next = endpoint->attempts;
@@ -187,31 +196,52 @@ static int begin_own(struct tn__borrower *borrower, struct tn__task *task, tn_ti
 
 /* ---- One turn, under the mutex --------------------------------------------------------------- */
 
+/* A renewal prefers a connection that is for renewals already, so that these stay few. */
+static struct tn__connection **find_idle(const struct tn__borrower *borrower)
+{
+    struct tn__connection **first = nullptr;
+    for (struct tn__connection **link = &borrower->endpoint->idle; *link != nullptr;
+         link = &(*link)->next) {
+        if (tn__pool_suits(*link, &borrower->waiter)) {
+            if (borrower->waiter.rank != TN_RANK_RENEWAL || (*link)->is_for_renewals) {
+                return link;
+            }
+            first = first != nullptr ? first : link;
+        }
+    }
+    return first;
+}
+
 static void take_ready(struct tn__borrower *borrower)
 {
-    struct tn__pool_endpoint *endpoint = borrower->endpoint;
     if (borrower->result == NULL) {
         borrower->result = borrower->waiter.handed;
         borrower->waiter.handed = NULL;
     }
-    if (borrower->result == NULL && borrower->waiter.takes_idle && endpoint->idle != NULL) {
-        borrower->result = endpoint->idle;
-        endpoint->idle = endpoint->idle->next;
+    struct tn__connection **idle = borrower->result == NULL ? find_idle(borrower) : nullptr;
+    if (idle != nullptr) {
+        borrower->result = *idle;
+        *idle = (*idle)->next;
         borrower->pool->idle_count--;
+    }
+    if (borrower->result != NULL && borrower->waiter.rank == TN_RANK_RENEWAL) {
+        borrower->result->is_for_renewals = true;
     }
 }
 
-/* An urgent request depends on no other one, so it saves the descriptor. */
+/* Outside the loop, a wake-up needs a descriptor. An urgent request must not fail for lack of one,
+ * so it does not join, and waits for no other handshake. */
 static bool join_waiters(struct tn__borrower *borrower, struct tn__task *task)
 {
-    if (borrower->http->is_urgent && borrower->waiter.task == NULL) {
+    if (borrower->http->is_urgent && borrower->waiter.task == NULL && !tn__task_is_in_loop(task)) {
         return true;
     }
     if (borrower->waiter.task == NULL) {
         struct tn__pool_waiter **link = &borrower->endpoint->waiters;
-        while (*link != NULL) {
+        while (*link != NULL && (*link)->rank <= borrower->waiter.rank) {
             link = &(*link)->next;
         }
+        borrower->waiter.next = *link;
         *link = &borrower->waiter;
     }
     borrower->waiter.task = task;
@@ -250,7 +280,8 @@ static int fail_or_await_lookup(struct tn__borrower *borrower, tn_time now)
 static bool leads_queue(const struct tn__borrower *borrower)
 {
     const struct tn__pool_waiter *first = borrower->endpoint->waiters;
-    while (first != NULL && first->queued != borrower->waiter.queued) {
+    while (first != NULL &&
+           (first->queued != borrower->waiter.queued || first->rank != borrower->waiter.rank)) {
         first = first->next;
     }
     return borrower->waiter.queued != 0 &&
@@ -430,7 +461,9 @@ void tn__borrower_start(struct tn__borrower *borrower, struct tn__http *http, tn
         .state = TN_BORROWER_BEGINS,
         .http = http,
         .pool = http->tls.pool,
-        .waiter = {.takes_idle = !http->needs_new},
+        .waiter = {.rank = tn__http_rank_of(http),
+                   .is_for_stream = http->is_for_stream,
+                   .takes_idle = !http->needs_new},
         .deadline = deadline,
         .error = TN_ERROR_REFUSED,
     };

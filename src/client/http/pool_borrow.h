@@ -35,6 +35,8 @@ struct tn__pool_waiter {
     bool takes_idle;               /* it accepts a connection that others have used */
     struct tn__connection *handed; /* by another request; NULL: none yet */
     uint32_t queued;               /* the address whose bound it waits for, as a set */
+    enum tn__http_rank rank;
+    bool is_for_stream;
 };
 
 enum tn__borrower_state : uint8_t {

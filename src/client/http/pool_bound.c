@@ -7,11 +7,9 @@
 #include "client/http/pool_internal.h"
 #include "common/os/clock.h"
 
-static enum tn__pool_class class_of(const struct tn__http *http)
+static int class_of(const struct tn__http *http)
 {
-    return http->is_unbounded ? TN_POOL_UNBOUNDED
-           : http->is_urgent  ? TN_POOL_URGENT
-                              : TN_POOL_ORDINARY;
+    return http->is_unbounded ? TN_POOL_UNBOUNDED : tn__http_rank_of(http);
 }
 
 static void wake_next(const struct tn__pool_bound *bound)

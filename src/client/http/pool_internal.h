@@ -15,7 +15,9 @@
 #include "client/http/connection.h"
 #include "client/http/pool_borrow.h"
 
-enum tn__pool_class { TN_POOL_ORDINARY, TN_POOL_URGENT, TN_POOL_UNBOUNDED, TN_POOL_CLASSES };
+/* Each rank has a bound, and so have the requests that are `is_unbounded`. */
+constexpr int TN_POOL_UNBOUNDED = TN_RANKS;
+constexpr int TN_POOL_CLASSES = TN_RANKS + 1;
 
 struct tn__pool_bound {
     uint32_t count; /* in flight */
@@ -46,11 +48,12 @@ struct tn__pool_endpoint {
     int lookup_error;        /* of the last one, as of getaddrinfo(3) */
 
     tn_time answered_at;             /* the last answer on a connection that was returned */
+    tn_time adopted_at;              /* the last answer to an adoption */
     tn_time unanswered_ns;           /* for how long cancelled requests have waited since then */
     tn_time cancelled_at;            /* the end of the last of these waits */
     struct tn__connection *attempts; /* in progress, or parked */
     struct tn__connection *idle;     /* the last one that was returned is the first */
-    struct tn__pool_waiter *waiters; /* the oldest first */
+    struct tn__pool_waiter *waiters; /* by rank, and then the oldest first */
     struct tn__pool_bound bounds[TN_POOL_CLASSES];
 };
 
@@ -79,6 +82,13 @@ void tn__pool_discard(struct tn__pool *pool, struct tn__connection *connection);
 /* The connection is ready, and in no list. Hand it to a waiter, keep it, or discard it. */
 void tn__pool_offer(struct tn__pool *pool, struct tn__connection *connection);
 
+/* May the waiter take this connection, which another request has begun or used? */
+static inline bool tn__pool_suits(const struct tn__connection *connection,
+                                  const struct tn__pool_waiter *waiter)
+{
+    return waiter->takes_idle && !(waiter->is_for_stream && connection->is_for_renewals);
+}
+
 /* Is a connection in progress still of use after its own request has ended? */
 bool tn__pool_may_go_on(const struct tn__pool *pool, const struct tn__connection *connection,
                         tn_time now);
@@ -87,8 +97,9 @@ bool tn__pool_may_go_on(const struct tn__pool *pool, const struct tn__connection
 void tn__pool_wake(const struct tn__pool_endpoint *endpoint, const struct tn__pool_waiter *own);
 
 /* A connection in progress has ended or is parked, or a waiter has left its queue. Wake only the
- * first of the other waiters in each address's queue, and the first that is in none. To wake all
- * would let hundreds of them keep the mutex from the threads that make the handshakes. */
+ * first of the other waiters in each queue, and the first that is in none. Each address has a queue
+ * for each rank. To wake all would let hundreds of them keep the mutex from the threads that make
+ * the handshakes. */
 void tn__pool_wake_first(const struct tn__pool_endpoint *endpoint,
                          const struct tn__pool_waiter *own);
 

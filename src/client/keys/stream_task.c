@@ -470,6 +470,13 @@ static int step_stream(struct tn__task *task)
     return TN_OK;
 }
 
+static void set_for_stream(struct tn__caller *caller, bool is_for_stream)
+{
+    for (uint32_t i = 0; i < caller->nodes_count; i++) {
+        caller->nodes[i].is_for_stream = is_for_stream;
+    }
+}
+
 /* No watcher is left. That also holds at the loop's close, since each keeps its client open. */
 static void end_stream(struct tn__task *task, int)
 {
@@ -478,6 +485,7 @@ static void end_stream(struct tn__task *task, int)
     stop_side_request(self);
     tn__watch_decoding_stop(&self->decoding);
     close_connection(self);
+    set_for_stream(&self->channel->caller, false);
     tn__channels_return(self->channel);
     free(self);
 }
@@ -490,6 +498,7 @@ bool tn__stream_task_start(struct tn__streams *streams, tn_time now)
         free(self);
         return false;
     }
+    set_for_stream(&channel->caller, true);
     self->channel = channel;
     self->streams = streams;
     tn__task_init(&self->task, streams->task.loop, step_stream, self);

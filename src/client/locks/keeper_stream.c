@@ -42,6 +42,9 @@ struct tn__http *tn__keeper_open_stream(struct tn__keeper *keeper)
     if (stream->http != nullptr && tn__http_open(stream->http, endpoint, &caller->tls) != TN_OK) {
         free_stream(&stream->http);
     }
+    if (stream->http != nullptr) {
+        stream->http->is_for_stream = true;
+    }
     return stream->http;
 }
 

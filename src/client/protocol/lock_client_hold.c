@@ -195,6 +195,9 @@ static void on_follow_answer(struct tn__lock_client *client, const struct tn__lo
     session->sent = event->sent;
     session->silence_ns =
         event->kind == TN_LOCK_GOT_TIMEOUT ? client->last_call.deadline - client->called_at : 0;
+    if (event->is_busy) { /* the next endpoint is no faster, and may be the faulty one */
+        session->successor = client->last_call.endpoint + 1;
+    }
     if (event->kind == TN_LOCK_GOT_OK) {
         /* If all members are slow, the next timeouts are longer, and the adoptions cease. */
         session->trip_ns = session->renewal_ns = client->now - client->called_at;

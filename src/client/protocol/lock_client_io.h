@@ -201,6 +201,7 @@ struct tn__lock_event {
     bool is_of_stream;
     bool is_witness;      /* UNREACHABLE: a witness has refused the request */
     bool is_silent;       /* CANCELLED: with earlier cancelled requests, it counts as a timeout */
+    bool is_busy;         /* TIMEOUT: the client's other adoptions got answers there meanwhile */
     bool is_owner_silent; /* UNAVAILABLE: the member that has the id does not answer this one */
     const char *error;    /* of a failure, the word for programs and the sentence; may be NULL */
     const char *text;

@@ -77,6 +77,7 @@ struct step {
 struct peer {
     int socket; /* -1: closed */
     char host;
+    bool hangs;
     SSL *session;
     char *input;
     size_t input_bytes;
@@ -101,6 +102,7 @@ static struct {
     tn_time measured_at;
     char head[1024];       /* of the last request */
     SSL_CTX *tls;          /* of new connections; NULL: they are plain */
+    atomic_bool tls_hangs; /* the servers do not read from new connections with TLS */
     bool is_table;         /* each request gets the answer of the first step that matches it */
     tn_time read_pause_ns; /* of a server after each 64 KiB of a request */
     int descriptors_count;
@@ -342,6 +344,7 @@ static inline void accept_peers(void)
                 peer->session = SSL_new(network.tls);
                 SSL_set_fd(peer->session, socket);
                 SSL_set_accept_state(peer->session);
+                peer->hangs = network.tls_hangs;
             }
         }
     }
@@ -362,7 +365,7 @@ static inline tn_time serve(void)
     }
     accept_peers();
     for (struct peer *peer = network.peers; peer < network.peers + network.peers_count; peer++) {
-        if (peer->socket >= 0) {
+        if (peer->socket >= 0 && !peer->hangs) {
             serve_peer(peer);
         }
         next = peer->answer != NULL ? tn__smaller(next, peer->answer_at) : next;

@@ -91,6 +91,7 @@ static struct job *start_job(struct order order)
                      TN_OK);
     job->http.is_urgent = order.is_urgent;
     job->http.is_unbounded = order.is_unbounded;
+    job->http.is_for_stream = order.reads_line;
     tn__http_start(&job->http, "GET", order.path ? order.path : "/", nullptr,
                    order.reads_line ? TN_HTTP_HEAD : TN_HTTP_WHOLE, job->deadline);
     tn__task_init(&job->task, loop, step_job, job);
@@ -195,7 +196,7 @@ static void a_cancelled_or_stopped_request_closes_its_connection(void **)
     await_loops();
     assert_string_equal(open_connections(), "z");
     assert_true(tn__pool_find(tls.pool, &connecting->http)->attempts->is_parked);
-    assert_int_equal(tn__pool_find(tls.pool, &stopped->http)->bounds[TN_POOL_ORDINARY].count, 0);
+    assert_int_equal(tn__pool_find(tls.pool, &stopped->http)->bounds[TN_RANK_ORDINARY].count, 0);
 }
 
 static void a_quiet_stream_has_no_buffer(void **)
@@ -271,6 +272,37 @@ static void each_class_has_its_own_bound_and_streams_do_not_count(void **)
     assert_int_equal(elapsed_ms(), 0);
     assert_int_equal(finish(START(.ms = 10)), TN_ERROR_TIMEOUT);
     assert_int_equal(finish(START(.ms = 10, .is_urgent = true)), TN_ERROR_TIMEOUT);
+}
+
+static void a_renewal_does_not_queue_behind_adoptions(void **)
+{
+    network.is_table = true;
+    SERVE("a GET /hangs", "HANG");
+    SERVE("a GET /", "200 ");
+    fill_bound(TN_POOL_URGENT_IN_FLIGHT_MAX + 1,
+               (struct order){.path = "/hangs", .is_urgent = true, .reads_line = true});
+    assert_int_equal(network.peers_count, TN_POOL_URGENT_IN_FLIGHT_MAX);
+    assert_int_equal(finish(START(.ms = 10, .is_urgent = true)), TN_OK);
+}
+
+static void no_stream_takes_the_connection_of_the_renewals(void **)
+{
+    SERVE("a#1 GET /renewal", "200 ");
+    SERVE("a#2 GET /watch", "STREAM one\n");
+    SERVE("a#3 GET /adoption", "STREAM one\n");
+    SERVE("a#1 GET /call", "200 ");
+    SERVE("a#4 GET /watch", "STREAM one\n");
+    SERVE("a#1 GET /renewal", "200 ");
+    assert_int_equal(finish(START(.path = "/renewal", .is_urgent = true)), TN_OK);
+    assert_int_equal(finish(START(.path = "/watch", .reads_line = true)), TN_OK);
+    assert_false(tn__pool_has_answered_adoption(&jobs[0].http, 0));
+    assert_int_equal(finish(START(.path = "/adoption", .is_urgent = true, .reads_line = true)),
+                     TN_OK);
+    assert_true(tn__pool_has_answered_adoption(&jobs[0].http, 0));
+    assert_false(tn__pool_has_answered_adoption(&jobs[0].http, tn__clock_now()));
+    assert_int_equal(finish(START(.path = "/call")), TN_OK);
+    assert_int_equal(finish(START(.path = "/watch", .reads_line = true)), TN_OK);
+    assert_int_equal(finish(START(.path = "/renewal", .is_urgent = true)), TN_OK);
 }
 
 static void a_wait_for_the_bound_does_not_count_against_the_endpoint(void **)
@@ -376,6 +408,57 @@ static void a_disk_that_hangs_does_not_hold_up_an_urgent_request(void **)
     assert_int_equal(finish(ordinary), TN_OK);
 }
 
+/* The first connection works, and shows that the server is near. Each later one hangs. */
+static struct job *start_renewal_before_handshakes_hang(void)
+{
+    SERVE_AFTER(400, "a GET /slow", "200 ");
+    serve_tls();
+    run("cp ca.pem changing.pem");
+    struct job *job = START(.endpoint = "localhost:1", .path = "/slow", .is_urgent = true);
+    pass_time(1);
+    tls.pool->trip_ns = MS;
+    network.tls_hangs = true;
+    return job;
+}
+
+static void adoptions_and_renewals_each_make_few_handshakes_at_once(void **)
+{
+    (void)start_renewal_before_handshakes_hang();
+    struct order order = {.endpoint = "localhost:1", .is_urgent = true, .reads_line = true};
+    fill_bound(20, order);
+    pass_time(1);
+    assert_int_equal(network.peers_count, 1 + 4);
+    order.reads_line = false;
+    fill_bound(20, order);
+    pass_time(1);
+    assert_int_equal(network.peers_count, 1 + 4 + 4);
+    order.is_unbounded = true;
+    fill_bound(1, order);
+    pass_time(1);
+    assert_int_equal(network.peers_count, 1 + 4 + 4 + 1);
+}
+
+static void a_handshake_that_hangs_holds_up_other_adoptions_only_for_a_moment(void **)
+{
+    (void)start_renewal_before_handshakes_hang();
+    fill_bound(20,
+               (struct order){.endpoint = "localhost:1", .is_urgent = true, .reads_line = true});
+    pass_time(300);
+    assert_int_equal(network.peers_count, 1 + 4 + 4);
+}
+
+static void a_renewal_takes_a_returned_connection_before_an_older_call(void **)
+{
+    struct job *first = start_renewal_before_handshakes_hang();
+    struct job *call = START(.endpoint = "localhost:1", .path = "/slow", .ms = 2000);
+    pass_time(1);
+    struct job *renewal = START(.endpoint = "localhost:1", .path = "/slow", .is_urgent = true);
+    assert_int_equal(finish(first), TN_OK);
+    assert_int_equal(finish(renewal), TN_OK);
+    assert_int_equal(finish(call), TN_OK);
+    assert_true(renewal->answer.sent < call->answer.sent);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -386,10 +469,15 @@ int main(void)
         WITH_LOOP(a_large_answer_is_read_in_several_steps),
         WITH_LOOP(many_requests_need_few_connections_and_keep_their_order),
         WITH_LOOP(each_class_has_its_own_bound_and_streams_do_not_count),
+        WITH_LOOP(a_renewal_does_not_queue_behind_adoptions),
+        WITH_LOOP(no_stream_takes_the_connection_of_the_renewals),
         WITH_LOOP(a_wait_for_the_bound_does_not_count_against_the_endpoint),
         WITH_LOOP(a_request_that_had_most_of_its_time_finds_the_endpoint_silent),
         WITH_LOOP(a_new_connection_uses_the_files_as_they_are_now),
         WITH_LOOP(a_disk_that_hangs_does_not_hold_up_an_urgent_request),
+        WITH_LOOP(adoptions_and_renewals_each_make_few_handshakes_at_once),
+        WITH_LOOP(a_handshake_that_hangs_holds_up_other_adoptions_only_for_a_moment),
+        WITH_LOOP(a_renewal_takes_a_returned_connection_before_an_older_call),
     };
     return cmocka_run_group_tests(tests, make_files, remove_files);
 }

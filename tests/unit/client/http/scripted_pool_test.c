@@ -159,8 +159,9 @@ static void a_returned_connection_goes_to_the_oldest_waiter_that_takes_it(void *
 {
     struct tn__connection other;
     struct tn__pool_waiter last = {.task = open_waiting_task(), .takes_idle = true};
-    struct tn__pool_waiter served = {&last, open_waiting_task(), true, &other, 0};
-    struct tn__pool_waiter first = {&served, open_waiting_task(), false, NULL, 0};
+    struct tn__pool_waiter served = {
+        .next = &last, .task = open_waiting_task(), .takes_idle = true, .handed = &other};
+    struct tn__pool_waiter first = {.next = &served, .task = open_waiting_task()};
     use("a:1");
     get("a GET /", "200 ");
     pool->endpoints->waiters = &first;

@@ -350,6 +350,20 @@ static void a_refused_adoption_is_followed_by_a_renewal(void **)
     EXPECT("RELEASE@0 id=a by-name");
 }
 
+static void an_adoption_stays_with_a_member_that_is_busy_with_the_others(void **)
+{
+    hold_adoptable(3);
+    LINE("HOLD", MOVED, .successor = 1);
+    for (int i = 0; i < 2; i++) {
+        STEP("HOLD now", TIMEOUT);
+        ANSWER(OPEN_SESSION, 1, TIMEOUT, .is_busy = true);
+    }
+    STEP("HOLD now", TIMEOUT);
+    ANSWER(OPEN_SESSION, 1, TIMEOUT);
+    STEP("HOLD now", TIMEOUT);
+    expect_call(TN_LOCK_OP_OPEN_SESSION, 2);
+}
+
 static void a_late_renewal_is_looked_for_until_its_connection_ends(void **)
 {
     hold_adoptable(3);
@@ -545,6 +559,7 @@ int main(void)
         cmocka_unit_test(without_tokens_no_grant_continues_a_lock_after_its_deadline),
         cmocka_unit_test(a_member_with_a_shorter_lease_time_is_not_left_for_that),
         cmocka_unit_test(a_refused_adoption_is_followed_by_a_renewal),
+        cmocka_unit_test(an_adoption_stays_with_a_member_that_is_busy_with_the_others),
         cmocka_unit_test(a_late_renewal_is_looked_for_until_its_connection_ends),
         cmocka_unit_test(an_adoption_behind_a_load_balancer_gets_short_timeouts),
         cmocka_unit_test(a_slow_first_answer_lengthens_the_time_for_the_votes),
