@@ -144,6 +144,7 @@ struct tn__http {
      * bound on the requests in flight (pool.h). */
     bool is_urgent;
     bool is_for_stream; /* the connection will carry a stream, so it does not return soon */
+    tn_time needed_by;  /* of an adoption: when its lock ends. The earliest one is sent first */
     /* The requests neither wait for such a bound nor count against it. That is for the few shared
      * renewals, which are also urgent, and for a request whose answer waits for another client. */
     bool is_unbounded;

@@ -15,8 +15,8 @@
  * do not block (pool_borrow.h). Meanwhile it is a *waiter*, and takes the first connection that
  * becomes ready or is returned. Each use of the pool closes what has expired.
  *
- * A request has one of three *ranks*. An urgent one for a stream is an *adoption*, each other urgent
- * one counts as a *renewal*, and the rest is ordinary. A waiter of a higher rank is served first.
+ * A request has one of three *ranks*. An urgent one is an *adoption* if it is for a stream, and
+ * else counts as a *renewal*. The rest is ordinary. A waiter of a higher rank is served first.
  *
  * Invariants
  *   1  A connection has one owner: the pool, the call that drives it, or a struct tn__http.
@@ -29,9 +29,10 @@
  *      for the young TLS handshakes of its own rank, and a shared renewal for none.
  *   5  No thread holds the mutex while it waits for the network, or reads a file.
  *   6  A request borrows only while fewer than a bound of its class are in flight to the endpoint.
- *      The others queue in their order. So the descriptors and the waiters stay few, however many
- *      calls and locks there are. A stream is in flight until its head has come. A request that
- *      `is_unbounded` is so until it has its connection, or never if it is also urgent.
+ *      The others queue in their order, and adoptions by `needed_by`. So the descriptors and the
+ *      waiters stay few, however many calls and locks there are. A stream is in flight until its
+ *      head has come. A request that `is_unbounded` is so until it has its connection, or never if
+ *      it is also urgent.
  *   7  No stream takes a connection that a renewal has borrowed. In a failover many streams wait
  *      for connections, so each renewal would otherwise need a handshake. */
 #ifndef TN_CLIENT_POOL_H

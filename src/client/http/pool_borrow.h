@@ -12,6 +12,7 @@ struct tn__pool_ticket {
     struct tn__pool_bound *bound; /* NULL: it neither waits nor counts */
     struct tn__task *task;        /* NULL: it does not wait */
     TAILQ_ENTRY(tn__pool_ticket) in_queue;
+    tn_time needed_by; /* of its struct tn__http */
     tn_time queued_at;
     tn_time admitted_at; /* after the last wait; 0: there was none */
     tn_time waited_ns;   /* in all */

@@ -1,5 +1,5 @@
-/* The bounds on the requests in flight: see pool.h. Each change takes a constant time, and wakes
- * one task at most.
+/* The bounds on the requests in flight: see pool.h. Each change wakes one task at most, and takes a
+ * constant time, except that an adoption searches its place in the queue.
  *
  * A place is not handed over: the first waiter takes it in its next step. By then the last request
  * has returned its connection, or has taken the place again for the request after its probe. */
@@ -16,6 +16,22 @@ static void wake_next(const struct tn__pool_bound *bound)
 {
     if (bound->count < bound->count_max && !TAILQ_EMPTY(&bound->queue)) {
         tn__task_wake(TAILQ_FIRST(&bound->queue)->task);
+    }
+}
+
+static void join_queue(struct tn__pool_ticket *ticket, tn_time needed_by)
+{
+    struct tn__pool_bound *bound = ticket->bound;
+    struct tn__pool_ticket *before = TAILQ_LAST(&bound->queue, tn__pool_tickets);
+    while (before != nullptr && before->needed_by > needed_by) {
+        before = TAILQ_PREV(before, tn__pool_tickets, in_queue);
+    }
+    ticket->needed_by = needed_by;
+    ticket->queued_at = tn__clock_now();
+    if (before != nullptr) {
+        TAILQ_INSERT_AFTER(&bound->queue, before, ticket, in_queue);
+    } else {
+        TAILQ_INSERT_HEAD(&bound->queue, ticket, in_queue);
     }
 }
 
@@ -47,15 +63,16 @@ static int enter(struct tn__pool_ticket *ticket, struct tn__http *http, struct t
 {
     struct tn__pool_bound *bound = ticket->bound;
     bool has_waited = ticket->task != nullptr;
-    bool is_first = TAILQ_FIRST(&bound->queue) == (has_waited ? ticket : nullptr);
+    const struct tn__pool_ticket *first = TAILQ_FIRST(&bound->queue);
+    bool is_first =
+        has_waited ? first == ticket : first == nullptr || http->needed_by < first->needed_by;
     bool may_enter = http->connection != nullptr || (is_first && bound->count < bound->count_max);
     if (!has_waited && may_enter) {
         bound->count++;
         return TN_OK;
     }
     if (!has_waited) {
-        ticket->queued_at = tn__clock_now();
-        TAILQ_INSERT_TAIL(&bound->queue, ticket, in_queue);
+        join_queue(ticket, http->needed_by);
     }
     ticket->task = task;
     /* A request without time is not sent, because its outcome would be unknown. */

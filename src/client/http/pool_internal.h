@@ -22,7 +22,7 @@ constexpr int TN_POOL_CLASSES = TN_RANKS + 1;
 struct tn__pool_bound {
     uint32_t count; /* in flight */
     uint32_t count_max;
-    TAILQ_HEAD(, tn__pool_ticket) queue;
+    TAILQ_HEAD(tn__pool_tickets, tn__pool_ticket) queue;
 };
 
 struct tn__pool_address {

@@ -21,6 +21,7 @@ struct order {
     bool is_urgent;
     bool is_unbounded;
     bool reads_line;
+    tn_time needed_by;
 };
 
 static struct job {
@@ -92,6 +93,7 @@ static struct job *start_job(struct order order)
     job->http.is_urgent = order.is_urgent;
     job->http.is_unbounded = order.is_unbounded;
     job->http.is_for_stream = order.reads_line;
+    job->http.needed_by = order.needed_by;
     tn__http_start(&job->http, "GET", order.path ? order.path : "/", nullptr,
                    order.reads_line ? TN_HTTP_HEAD : TN_HTTP_WHOLE, job->deadline);
     tn__task_init(&job->task, loop, step_job, job);
@@ -285,6 +287,25 @@ static void a_renewal_does_not_queue_behind_adoptions(void **)
     assert_int_equal(finish(START(.ms = 10, .is_urgent = true)), TN_OK);
 }
 
+static void the_lock_that_ends_first_is_adopted_first(void **)
+{
+    network.is_table = true;
+    SERVE("a GET /hangs", "HANG");
+    SERVE_AFTER(10, "a GET /", "STREAM one\n");
+    struct order order = {.path = "/hangs", .is_urgent = true, .reads_line = true};
+    fill_bound(TN_POOL_URGENT_IN_FLIGHT_MAX - 1, order);
+    static const tn_time ends[] = {9, 3, 1, 3, 2};
+    static const tn_time turns[] = {0, 3, 1, 4, 2};
+    struct job *first = &jobs[jobs_count];
+    for (size_t i = 0; i < 5; i++) {
+        (void)START(.is_urgent = true, .reads_line = true, .needed_by = ends[i]);
+    }
+    for (size_t i = 0; i < 5; i++) {
+        assert_int_equal(finish(&first[i]), TN_OK);
+        assert_int_equal((first[i].answer.sent - first->answer.sent) / (10 * MS), turns[i]);
+    }
+}
+
 static void no_stream_takes_the_connection_of_the_renewals(void **)
 {
     SERVE("a#1 GET /renewal", "200 ");
@@ -470,6 +491,7 @@ int main(void)
         WITH_LOOP(many_requests_need_few_connections_and_keep_their_order),
         WITH_LOOP(each_class_has_its_own_bound_and_streams_do_not_count),
         WITH_LOOP(a_renewal_does_not_queue_behind_adoptions),
+        WITH_LOOP(the_lock_that_ends_first_is_adopted_first),
         WITH_LOOP(no_stream_takes_the_connection_of_the_renewals),
         WITH_LOOP(a_wait_for_the_bound_does_not_count_against_the_endpoint),
         WITH_LOOP(a_request_that_had_most_of_its_time_finds_the_endpoint_silent),
