@@ -36,6 +36,7 @@ struct tn__caller {
     bool has_password; /* the host can get `user` without a prompt */
     void (*on_warning)(const char *text, void *data); /* may be NULL */
     void *data;
+    const char *subject; /* of the warnings, such as a watch with its key; NULL: they name none */
 
     struct tn__http *nodes;
     uint32_t nodes_count;

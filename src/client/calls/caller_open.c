@@ -17,9 +17,12 @@ void tn__caller_warn(const struct tn__caller *caller, const char *format, ...)
         return;
     }
     char text[TN_CALL_MESSAGE_BYTES + 128];
+    size_t at = caller->subject != nullptr
+                    ? (size_t)snprintf(text, sizeof(text), "%.400s: ", caller->subject)
+                    : 0;
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(text, sizeof(text), format, arguments);
+    (void)vsnprintf(text + at, sizeof(text) - at, format, arguments);
     va_end(arguments);
     char line[sizeof(text)];
     tn__visible_copy(line, sizeof(line), text);

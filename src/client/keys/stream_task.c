@@ -69,10 +69,22 @@ static void note_shortage(struct stream_task *self)
     (void)snprintf(self->why, sizeof(self->why), "out of memory");
 }
 
-void tn__stream_task_warn(const struct tn__watch_stream *stream)
+void tn__stream_task_warn(const struct tn__watch_stream *stream,
+                          const struct tn__subscriber *subscriber)
 {
     const struct stream_task *self = (const struct stream_task *)stream;
-    tn__streams_warn(self->streams, "the watch may be out of date: %s; trying again", self->why);
+    tn__streams_warn(self->streams, subscriber, "may be out of date: %s; trying again", self->why);
+}
+
+/* NULL: the stream has only waiters of locks. */
+static const struct tn__subscriber *find_first_watch(const struct tn__watch_stream *stream)
+{
+    for (uint32_t i = 0; i < stream->slots_count; i++) {
+        if (stream->watchers[i] != nullptr && !stream->watchers[i]->is_waiter) {
+            return (const struct tn__subscriber *)stream->watchers[i];
+        }
+    }
+    return nullptr;
 }
 
 /* The decisions have been given an event or a message, under the mutex. */
@@ -80,7 +92,7 @@ static int follow_decisions(struct stream_task *self, const char *why, json_t *r
 {
     tn__streams_unlock(self->streams, why, refusal);
     if (self->stream.action.warning != TN_WATCH_WARN_NONE) {
-        tn__stream_task_warn(&self->stream);
+        tn__stream_task_warn(&self->stream, find_first_watch(&self->stream));
     }
     if (self->stream.watchers_count > 0) {
         begin_action(self);

@@ -15,6 +15,7 @@
 void tn__stream_task_wake(struct tn__watch_stream *stream);
 
 /* Warn that a watch may be out of date, with the stream's last failure. */
-void tn__stream_task_warn(const struct tn__watch_stream *stream);
+void tn__stream_task_warn(const struct tn__watch_stream *stream,
+                          const struct tn__subscriber *subscriber);
 
 #endif

@@ -10,6 +10,7 @@
 #include "client/keys/stream_task.h"
 #include "client/keys/watch_messages.h"
 #include "client/loop/loop.h"
+#include "common/base/numbers.h"
 #include "common/os/clock.h"
 
 /* Each turn takes a channel, and a page of a list. */
@@ -95,7 +96,7 @@ static int open_due_streams(struct tn__task *task)
     streams->open_at = 0;
     while (tn__watch_set_is_due(&streams->set, now)) {
         if (!tn__stream_task_start(streams, now)) {
-            tn__streams_warn(streams, "the watch may be out of date: out of memory; trying again");
+            tn__streams_warn(streams, nullptr, "may be out of date: out of memory; trying again");
             return tn__task_limit(task, now + LACK_RETRY_NS);
         }
     }
@@ -158,11 +159,11 @@ void tn__streams_tend(struct tn__streams *streams, struct tn__subscriber *subscr
     (void)tn__task_limit(subscriber->task, tn__watch_buffer_warn_at(&watcher->buffer));
     tn__streams_unlock(streams, nullptr, nullptr);
     if (warns && failing != nullptr) {
-        tn__stream_task_warn(failing);
+        tn__stream_task_warn(failing, subscriber);
     } else if (warns) {
-        tn__streams_warn(streams,
-                         "the watch may be out of date: its reader has not caught up with the "
-                         "store for %g s. Read the events faster, or raise the timeout",
+        tn__streams_warn(streams, subscriber,
+                         "may be out of date: its reader has not caught up with the store for %g "
+                         "s. Read the events faster, or raise the timeout",
                          (double)watcher->buffer.proof_ns / (double)TN_SECOND);
     }
 }
@@ -194,7 +195,17 @@ void tn__streams_end_turn(struct tn__streams *streams, struct tn__subscriber *su
     subscriber->turn = TN_SUBSCRIBER_RESTS;
 }
 
-void tn__streams_warn(struct tn__streams *streams, const char *format, ...)
+void tn__subscriber_name(const struct tn__subscriber *subscriber,
+                         char name[TN_SUBSCRIBER_NAME_BYTES])
+{
+    struct tn__json_bytes key = tn__json_decode(subscriber->range, "key");
+    (void)snprintf(name, TN_SUBSCRIBER_NAME_BYTES, "the watch of \"%.*s\"",
+                   (int)tn__smaller(key.count, 300), key.at != nullptr ? key.at : "");
+    free(key.at);
+}
+
+void tn__streams_warn(struct tn__streams *streams, const struct tn__subscriber *subscriber,
+                      const char *format, ...)
 {
     const struct tn__channel_settings *settings = &streams->channels->settings;
     char text[TN_CALL_MESSAGE_BYTES];
@@ -210,5 +221,9 @@ void tn__streams_warn(struct tn__streams *streams, const char *format, ...)
     streams->warned_at = now;
     (void)snprintf(streams->warning, sizeof(streams->warning), "%.127s", text);
     const struct tn__caller caller = {.on_warning = settings->on_warning, .data = settings->data};
-    tn__caller_warn(&caller, "%s", text);
+    char name[TN_SUBSCRIBER_NAME_BYTES] = "each watch";
+    if (subscriber != nullptr) {
+        tn__subscriber_name(subscriber, name);
+    }
+    tn__caller_warn(&caller, "%s %s", name, text);
 }

@@ -75,8 +75,15 @@ void tn__streams_tend(struct tn__streams *streams, struct tn__subscriber *subscr
                                          struct tn__subscriber *subscriber);
 void tn__streams_end_turn(struct tn__streams *streams, struct tn__subscriber *subscriber);
 
-/* A fault of many watches gives the same warning many times, so a repetition is dropped. */
-__attribute__((format(printf, 2, 3))) void tn__streams_warn(struct tn__streams *streams,
+/* Write how a warning calls the subscriber: the watch of "KEY". */
+constexpr size_t TN_SUBSCRIBER_NAME_BYTES = 320;
+void tn__subscriber_name(const struct tn__subscriber *subscriber,
+                         char name[TN_SUBSCRIBER_NAME_BYTES]);
+
+/* The text follows the name of the subscriber; NULL: of all. A fault of many watches gives the same
+ * text many times, so only the first watch is named, and the repetitions are dropped. */
+__attribute__((format(printf, 3, 4))) void tn__streams_warn(struct tn__streams *streams,
+                                                            const struct tn__subscriber *subscriber,
                                                             const char *format, ...);
 
 /* Any thread may call the rest. A batch takes `json`, which has about `text_bytes` as a text, and

@@ -57,7 +57,8 @@ static inline bool tn__watch_buffer_has_room(const struct tn__watch_buffer *buff
 /* The buffer has had the state of a read that began `proof_ns` before `until`. */
 void tn__watch_buffer_prove(struct tn__watch_buffer *buffer, tn_time until, tn_time now);
 
-/* A watch without a list begins. It warns unless it gets a proof within the time of one. */
+/* A watch without a list begins, or a change has come. The watch warns unless its reader has had a
+ * proof, or gets one within the time of one. */
 void tn__watch_buffer_expect(struct tn__watch_buffer *buffer, tn_time now);
 
 /* The stream has failed. True: the reader was not out of touch yet, so it is owed a warning. */

@@ -314,6 +314,7 @@ static void deliver_changes(struct tn__watch_stream *stream, struct tn__watcher 
     watcher->recent_bytes += message->batch->bytes;
     message->batch->first = watcher->next;
     tn__watch_buffer_add(&watcher->buffer, message->batch);
+    tn__watch_buffer_expect(&watcher->buffer, stream->heard_at); /* the list may be unread, too */
     message->batch = nullptr;
     watcher->next = message->event.last_change + (message->event.last_change < INT64_MAX);
     raise_revision(&watcher->reported, message->event.revision);

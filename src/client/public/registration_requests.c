@@ -228,6 +228,9 @@ static bool start_singly(struct tn_registration *registration)
     const struct tn__call_request made = make_request(registration, registration->step);
     pthread_mutex_unlock(&registration->all->mutex);
     request->channel = channel;
+    (void)snprintf(request->subject, sizeof(request->subject), "the registration of \"%.300s\"",
+                   registration->key);
+    channel->caller.subject = request->subject;
     tn__repeated_start(&request->repeated, channel, &made, timeout_ns);
     registration->request = request;
     registration->sending = TN_SENDING_SINGLY;
@@ -246,6 +249,7 @@ static int step_singly(struct tn_registration *registration, struct tn__task *ta
         tn__renewals_note(&registration->client->renewals, task, answer);
     }
     set_urgent(&request->channel->caller, false);
+    request->channel->caller.subject = nullptr;
     tn__channels_return(request->channel);
     error = conclude(registration, error, answer, request->repeated.code, request->repeated.why);
     registration->request = nullptr;

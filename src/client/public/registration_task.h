@@ -44,6 +44,7 @@ struct tn__registration_waiter {
 struct tn__registration_request {
     struct tn__channel *channel;
     struct tn__repeated repeated;
+    char subject[328]; /* of its warnings */
 };
 
 struct tn_registration {

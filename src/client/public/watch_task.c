@@ -18,6 +18,7 @@ struct tn__watch_request {
     struct tn__page_reading reading;
     struct tn__call_answer refusal; /* of the first read, for a watch that `gives_up` */
     tn_time begun_at;
+    char subject[TN_SUBSCRIBER_NAME_BYTES];
 };
 
 static struct tn__streams *lock_streams(const struct tn_watch *watch)
@@ -40,6 +41,7 @@ static void stop_request(struct tn_watch *watch)
         tn__page_reading_stop(&request->reading);
         tn__repeated_stop(&request->reading.repeated);
         request->channel->caller.on_warning = watch->client->channels.settings.on_warning;
+        request->channel->caller.subject = nullptr;
         tn__channels_return(request->channel);
         json_decref(request->refusal.json);
         free(request);
@@ -87,6 +89,8 @@ static int take_channel(struct tn_watch *watch)
         return TN_ERROR_NO_MEMORY;
     }
     request->channel = channel;
+    tn__subscriber_name(&watch->subscriber, request->subject);
+    channel->caller.subject = request->subject;
     if (watch->options.gives_up) { /* its error has the reason */
         request->channel->caller.on_warning = nullptr;
     }
@@ -342,8 +346,8 @@ static int step_pause(struct tn_watch *watch)
     if (watch->options.gives_up) {
         return begin_following(watch);
     }
-    tn__streams_warn(watch->client->streams, "the watch was interrupted: %s; trying again",
-                     reason_of_end(watch));
+    tn__streams_warn(watch->client->streams, &watch->subscriber,
+                     "was interrupted: %s; trying again", reason_of_end(watch));
     watch->state = TN_WATCH_TASK_READS;
     return TN_OK;
 }

@@ -159,7 +159,8 @@ static void a_stream_that_lacks_a_change_is_replaced_unless_a_part_of_it_arrives
     assert_int_equal(next_of(watch), TN_ERROR_COMPACTED);
     assert_matches(why, "the watch is at revision 6, but changes before revision 7 are no*");
     await_loops();
-    assert_warnings("the watch may be out of date: a:1: its stream is silent; trying again|");
+    assert_warnings(
+        "the watch of \"k\" may be out of date: a:1: its stream is silent; trying again|");
 }
 
 static void a_reader_that_leaves_changes_unread_is_warned(void **)
@@ -175,10 +176,34 @@ static void a_reader_that_leaves_changes_unread_is_warned(void **)
     assert_true(tn_watch_in_touch(watch));
     assert_warnings("");
     pass_time(2);
-    assert_warnings("the watch may be out of date: its reader has not caught up * for 14 s.*|");
+    assert_warnings("the watch of \"k\" may be out of date: its reader has not * for 14 s.*|");
     assert_false(tn_watch_in_touch(watch));
     expect_change(watch, 6);
     assert_true(tn_watch_in_touch(watch));
+}
+
+static void a_reader_that_has_not_even_taken_the_list_is_warned_of_unread_changes(void **)
+{
+    open_client("endpoints=a:1", nullptr);
+    SERVE("a " FIRST_READ, COUNTED(5, 0));
+    SERVE("a POST /v3/kv/range *", COUNTED(5, 0));
+    SERVE("a " WATCH_FROM(6), CREATED(5) EVENTS(6, PUT(6, 1)));
+    SERVE("a " COUNT_AT(0), COUNTED(5, 0));
+    SERVE("+7000 a " COUNT_AT(0), COUNTED(6, 1));
+    SERVE("+7000 a " COUNT_AT(0), COUNTED(6, 1));
+    OK(tn_client_watch(client, "k", false, 0, &watch, WHY));
+    pass_time(13999);
+    assert_warnings("");
+    pass_time(2);
+    assert_warnings("the watch of \"k\" may be out of date: its reader has not *|");
+}
+
+static void a_watch_names_its_key_when_its_first_read_fails(void **)
+{
+    open_client("endpoints=x:1", nullptr);
+    OK(tn_client_watch(client, "k", false, 0, &watch, WHY));
+    pass_time(1000);
+    assert_warnings("the watch of \"k\": x:1 cannot be reached*; trying again|");
 }
 
 #define OF_CLUSTER(id, revision) "'header':{'cluster_id':'" #id "','revision':'" #revision "'}"
@@ -387,7 +412,7 @@ static void streams_merge_and_a_cancelled_watcher_leaves_alone(void **)
     expect_change(other, 10);
     FAILS(next_of(watch), DENIED, "*permission denied*");
     assert_true(tn_watch_in_touch(other));
-    assert_warnings("the watch was interrupted: R; trying again|");
+    assert_warnings("the watch of \"k\" was interrupted: R; trying again|");
     tn_watch_close(other);
 }
 
@@ -418,7 +443,8 @@ static void a_shared_stream_whose_progress_stays_below_the_read_is_replaced(void
     assert_true(tn_watch_in_touch(watch));
     pass_time(200);
     assert_false(tn_watch_in_touch(watch));
-    assert_warnings("the watch may be out of date: a:1: its stream is silent; trying again|");
+    assert_warnings(
+        "the watch of \"k\" may be out of date: a:1: its stream is silent; trying again|");
 }
 
 static int await_deletion(struct tn__task *task)
@@ -479,6 +505,8 @@ int main(void)
         WITH_WATCH(a_long_line_is_decoded_in_steps),
         WITH_WATCH(a_stream_that_lacks_a_change_is_replaced_unless_a_part_of_it_arrives),
         WITH_WATCH(a_reader_that_leaves_changes_unread_is_warned),
+        WITH_WATCH(a_reader_that_has_not_even_taken_the_list_is_warned_of_unread_changes),
+        WITH_WATCH(a_watch_names_its_key_when_its_first_read_fails),
         WITH_WATCH(another_cluster_or_a_store_that_has_gone_back_resets_the_watch),
         WITH_WATCH(a_failed_check_replaces_the_stream),
         WITH_WATCH(a_compaction_during_a_check_is_no_fault),

@@ -43,11 +43,23 @@ static void an_expired_lease_is_granted_again_and_a_refused_put_revokes_it(void 
     FAILS(start("k", "v", 1, "ttl=2100ms"), TOO_LARGE, "*request is too large");
 }
 
+static void a_warning_of_the_start_names_the_key(void **)
+{
+    struct tn_registration *registration;
+    network.is_table = true;
+    SERVE(GRANT, "503 {'code':14,'message':'etcdserver: no leader'}");
+    assert_int_equal(
+        tn_client_register(client, "k", "v", 1, LIST("ttl=3s"), TN_SECOND, &registration, WHY),
+        TN_ERROR_TIMEOUT);
+    assert_warnings("the registration of \"k\": a:1: etcdserver: no leader; trying again|");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_CLIENT(bad_arguments_send_nothing),
         WITH_CLIENT(an_expired_lease_is_granted_again_and_a_refused_put_revokes_it),
+        WITH_CLIENT(a_warning_of_the_start_names_the_key),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -355,7 +355,7 @@ static void a_watch_that_the_server_cancels_goes_on_without_a_gap(void **)
     tn_watch_close(watch);
     tn_client_close(client); /* it waits for the warnings */
     client = nullptr;
-    assert_warnings("the watch was interrupted: R; trying again|");
+    assert_warnings("the watch of \"k\" was interrupted: R; trying again|");
 }
 
 static void a_watch_shares_its_token_and_falls_out_of_touch_by_itself(void **)
