@@ -289,18 +289,12 @@ static int begin_search(struct tn__scope *scope, struct search *search)
     char complaint[TN_HTTP_WHY_BYTES];
     struct tn__text text;
     tn__text_init(&text, complaint, sizeof(complaint));
-    if (!tn__lock_name_accept(operation->key, &text) ||
-        !tn__holder_options_read(&search->table, operation->options, &text)) {
+    if (!tn__holder_options_read(&search->table, operation->options, &text)) {
         return tn__why_fail(scope->why, TN_ERROR_INVALID, "%s", complaint);
     }
-    int error = tn__scope_check(scope);
-    if (error == TN_OK) {
-        const struct tn__call_request request = {.perform = search_endpoint, .context = search};
-        search->name = operation->key;
-        tn__repeated_start_alone(&search->request, &scope->client->channels, &request,
-                                 operation->timeout_ns);
-    }
-    return error;
+    const struct tn__call_request request = {.perform = search_endpoint, .context = search};
+    search->name = operation->key;
+    return tn__scope_ask_about_lock(scope, &search->request, &request);
 }
 
 static int step_search(struct tn__scope *scope, struct tn__task *task)

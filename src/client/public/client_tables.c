@@ -36,29 +36,15 @@ static int ask_for_tables(void *context, struct tn__call_visit *visit, struct tn
     return tn__ask_step(&visit->ask, task, answer);
 }
 
-static int begin_asking(struct tn__scope *scope, struct asking *asking)
-{
-    char complaint[TN_HTTP_WHY_BYTES];
-    struct tn__text text;
-    tn__text_init(&text, complaint, sizeof(complaint));
-    if (!tn__lock_name_accept(scope->operation->key, &text)) {
-        return tn__why_fail(scope->why, TN_ERROR_INVALID, "%s", complaint);
-    }
-    int error = tn__scope_check(scope);
-    if (error == TN_OK) {
-        const struct tn__call_request request = {.perform = ask_for_tables, .context = asking};
-        asking->name = scope->operation->key;
-        tn__repeated_start_alone(&asking->request, &scope->client->channels, &request,
-                                 scope->operation->timeout_ns);
-    }
-    return error;
-}
-
 static int step_tables(struct tn__scope *scope, struct tn__task *task)
 {
     struct asking *asking = scope->state;
     json_t *answer = nullptr;
-    int error = asking->name != nullptr ? TN_OK : begin_asking(scope, asking);
+    const struct tn__call_request request = {.perform = ask_for_tables, .context = asking};
+    int error = asking->name != nullptr
+                    ? TN_OK
+                    : tn__scope_ask_about_lock(scope, &asking->request, &request);
+    asking->name = scope->operation->key;
     if (error == TN_OK) {
         error = tn__scope_take_result(scope, &asking->request,
                                       tn__repeated_step(&asking->request, task, &answer));

@@ -19,6 +19,22 @@ int tn__scope_step(struct tn__scope *scope, struct tn__task *task)
     return scope->performer->step(scope, task);
 }
 
+int tn__scope_ask_about_lock(struct tn__scope *scope, struct tn__repeated *repeated,
+                             const struct tn__call_request *request)
+{
+    char complaint[TN_HTTP_WHY_BYTES];
+    struct tn__text text;
+    tn__text_init(&text, complaint, sizeof(complaint));
+    int error = tn__lock_name_accept(scope->operation->key, &text)
+                    ? tn__scope_check(scope)
+                    : tn__why_fail(scope->why, TN_ERROR_INVALID, "%s", complaint);
+    if (error == TN_OK) {
+        tn__repeated_start_alone(repeated, &scope->client->channels, request,
+                                 scope->operation->timeout_ns);
+    }
+    return error;
+}
+
 int tn__scope_take_result(struct tn__scope *scope, const struct tn__repeated *request, int result)
 {
     tn_time timeout_ns = scope->operation->timeout_ns;

@@ -39,6 +39,11 @@ extern const struct tn__performer tn__watch_performer, tn__await_watch_performer
  * steps, while the program's thread sleeps. False: the loop can't start, so nothing changes. */
 bool tn__scope_move_to_loop(struct tn__scope *scope);
 
+/* Check the operation's key as a lock's name, and the call. Then start `request` with a channel of
+ * its own, and the operation's time limit. */
+[[nodiscard]] int tn__scope_ask_about_lock(struct tn__scope *scope, struct tn__repeated *repeated,
+                                           const struct tn__call_request *request);
+
 /* If `result` is an error of this request, make its code and its reason the call's. Returns it. */
 int tn__scope_take_result(struct tn__scope *scope, const struct tn__repeated *request, int result);
 
