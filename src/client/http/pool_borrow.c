@@ -1,8 +1,9 @@
 /* The wait for a connection: see pool.h.
  *
- * A request first goes on with the parked connections. It then takes an idle one. If there is none,
- * it begins its *own* connection to the best address. It goes on to the next address when that one
- * fails or has used its share of the time, and the first attempt goes on meanwhile.
+ * An ordinary request first goes on with the parked connections. Each request then takes an idle
+ * one. If there is none, it drives the parked ones, and begins its *own* connection to the best
+ * address. It goes on to the next address when that one fails or has used its share of the time,
+ * and the first attempt goes on meanwhile.
  *
  * Only an own connection can make the request fail. A parked one may have ended long ago. */
 #define _GNU_SOURCE
@@ -358,7 +359,9 @@ static int take_turn(struct tn__borrower *borrower, struct tn__task *task, int e
         if (borrower->endpoint == NULL) {
             return tn__http_fail_memory(borrower->http);
         }
-        claim_parked(borrower);
+        if (!borrower->http->is_urgent) {
+            claim_parked(borrower);
+        }
         if (borrower->driven_count > 0) {
             borrower->state = TN_BORROWER_TRIES_PARKED;
             return TN_PENDING;
@@ -411,6 +414,8 @@ static void begin_wait(struct tn__borrower *borrower, struct tn__task *task)
         if (connection->state == TN_CONNECTION_NEW) {
             step(borrower, connection, 0);
         }
+        task->is_costly |=
+            connection->state == TN_CONNECTION_HANDSHAKE && !borrower->http->is_unbounded;
         (void)(connection->state < TN_CONNECTION_READY
                    ? tn__task_want(task, connection->socket, events_of(connection))
                    : tn__task_yield(task));

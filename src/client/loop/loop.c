@@ -37,6 +37,8 @@ struct descriptor {
 
 TAILQ_HEAD(tasks, tn__task);
 
+enum priority : uint8_t { URGENT, URGENT_AND_COSTLY, ORDINARY, PRIORITIES };
+
 struct tn__loop {
     int epoll; /* these three are -1 before the start */
     int timer;
@@ -53,7 +55,7 @@ struct tn__loop {
 
     pthread_mutex_t mutex; /* guards the rest */
     struct tasks all;
-    struct tasks ready[2]; /* by is_urgent */
+    struct tasks ready[PRIORITIES];
     struct tn__timers timers;
     tn_time timer_at; /* when `timer` expires */
     bool sleeps;
@@ -94,6 +96,11 @@ static void set_timer(struct tn__loop *loop, tn_time at)
     (void)timerfd_settime(loop->timer, TFD_TIMER_ABSTIME, &time, nullptr);
 }
 
+static struct tasks *ready_list_of(struct tn__loop *loop, const struct tn__task *task)
+{
+    return &loop->ready[!task->is_urgent ? ORDINARY : task->is_costly ? URGENT_AND_COSTLY : URGENT];
+}
+
 static void make_ready(struct tn__loop *loop, struct tn__task *task)
 {
     if (task->place == TN_TASK_RUNS) {
@@ -101,7 +108,7 @@ static void make_ready(struct tn__loop *loop, struct tn__task *task)
     } else if (task->place == TN_TASK_WAITS || task->place == TN_TASK_PARKED) {
         tn__timers_set(&loop->timers, &task->timer, TN_TIME_NEVER);
         task->place = TN_TASK_READY;
-        TAILQ_INSERT_TAIL(&loop->ready[task->is_urgent], task, in_ready);
+        TAILQ_INSERT_TAIL(ready_list_of(loop, task), task, in_ready);
     }
 }
 
@@ -240,7 +247,11 @@ static void take_signals(struct tn__loop *loop)
 
 static struct tn__task *find_ready(const struct tn__loop *loop)
 {
-    return TAILQ_FIRST(&loop->ready[!TAILQ_EMPTY(&loop->ready[true])]);
+    struct tn__task *task = nullptr;
+    for (int i = 0; i < PRIORITIES && task == nullptr; i++) {
+        task = TAILQ_FIRST(&loop->ready[i]);
+    }
+    return task;
 }
 
 /* Sleep unless a task is ready. The timer may expire early, which saves most of its changes. */
@@ -279,7 +290,7 @@ static void poll_events(struct tn__loop *loop)
 
 static void run_task(struct tn__loop *loop, struct tn__task *task)
 {
-    TAILQ_REMOVE(&loop->ready[!TAILQ_EMPTY(&loop->ready[true])], task, in_ready);
+    TAILQ_REMOVE(ready_list_of(loop, task), task, in_ready);
     task->place = TN_TASK_RUNS;
     pthread_mutex_unlock(&loop->mutex);
     end_wait(loop, task);
@@ -348,8 +359,9 @@ struct tn__loop *tn__loop_open(void)
         *loop = (struct tn__loop){.epoll = -1, .timer = -1, .wake = -1, .timer_at = TN_TIME_NEVER};
         pthread_mutex_init(&loop->mutex, nullptr);
         TAILQ_INIT(&loop->all);
-        TAILQ_INIT(&loop->ready[false]);
-        TAILQ_INIT(&loop->ready[true]);
+        for (int i = 0; i < PRIORITIES; i++) {
+            TAILQ_INIT(&loop->ready[i]);
+        }
     }
     return loop;
 }
@@ -410,7 +422,7 @@ void tn__loop_close(struct tn__loop *loop)
     while (!TAILQ_EMPTY(&loop->all)) {
         struct tn__task *task = TAILQ_FIRST(&loop->all);
         if (task->place == TN_TASK_READY) {
-            TAILQ_REMOVE(&loop->ready[task->is_urgent], task, in_ready);
+            TAILQ_REMOVE(ready_list_of(loop, task), task, in_ready);
         }
         end_task(loop, task, TN_ERROR_CLOSED);
     }

@@ -129,7 +129,7 @@ int tn__task_step(struct tn__task *task)
     }
     task->wanted_count = 0;
     task->until = TN_TIME_NEVER;
-    task->is_cancelled = task->expects_wake = false;
+    task->is_cancelled = task->is_costly = task->expects_wake = false;
     return task->step(task);
 }
 

@@ -66,6 +66,9 @@ struct tn__task {
     /* A held lock or a lease depends on the next step, so the loop prefers it. Only the
      * step changes this while the task is in the loop. */
     bool is_urgent;
+    /* The driver clears this before each step. If a machine sets it, the next step needs much
+     * processor time, as for a TLS handshake. The other urgent tasks then go first. */
+    bool is_costly;
 
     /* The rest belongs to the drivers. The present wait, and the result of the last one: */
     bool expects_wake;

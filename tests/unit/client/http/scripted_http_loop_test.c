@@ -457,6 +457,11 @@ static void adoptions_and_renewals_each_make_few_handshakes_at_once(void **)
     fill_bound(1, order);
     pass_time(1);
     assert_int_equal(network.peers_count, 1 + 4 + 4 + 1);
+    size_t costly_count = 0;
+    for (size_t i = 0; i < jobs_count; i++) {
+        costly_count += jobs[i].task.is_costly;
+    }
+    assert_int_equal(costly_count, 4 + 4); /* a shared renewal gives way to no other task */
 }
 
 static void a_handshake_that_hangs_holds_up_other_adoptions_only_for_a_moment(void **)

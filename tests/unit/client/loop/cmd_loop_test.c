@@ -242,6 +242,31 @@ static void an_urgent_task_goes_first_and_one_that_yields_starves_no_other(void 
     assert_int_equal(tn__loop_await(&busy.task), DONE);
 }
 
+static struct waiter costly;
+
+static int add_all_three(struct tn__task *)
+{
+    tn__loop_add(&ordinary.task);
+    tn__loop_add(&costly.task);
+    tn__loop_add(&urgent.task);
+    return DONE;
+}
+
+static void a_costly_step_waits_for_other_urgent_tasks_but_for_no_ordinary_one(void **)
+{
+    struct tn__task adder;
+    init_waiter(&ordinary, -1, 0);
+    init_waiter(&urgent, -1, 0);
+    init_waiter(&costly, -1, 0);
+    urgent.task.is_urgent = costly.task.is_urgent = costly.task.is_costly = true;
+    tn__task_init(&adder, loop, add_all_three, nullptr);
+    tn__loop_add(&adder);
+    assert_int_equal(tn__loop_await(&adder), DONE);
+    assert_int_equal(tn__loop_await(&ordinary.task), DONE);
+    assert_true(urgent.place < costly.place && costly.place < ordinary.place);
+    assert_false(costly.task.is_costly);
+}
+
 static void *wake_waiter(void *context)
 {
     struct waiter *waiter = context;
@@ -281,6 +306,7 @@ int main(void)
         WITH_LOOP(a_closed_socket_with_a_copy_wakes_no_later_task),
         WITH_LOOP(a_parked_task_can_be_recalled_until_its_first_step),
         WITH_LOOP(an_urgent_task_goes_first_and_one_that_yields_starves_no_other),
+        WITH_LOOP(a_costly_step_waits_for_other_urgent_tasks_but_for_no_ordinary_one),
         WITH_LOOP(another_thread_wakes_a_blocking_task_also_while_it_moves_to_the_loop),
     };
     return cmocka_run_group_tests(tests, nullptr, nullptr);
