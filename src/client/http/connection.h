@@ -38,6 +38,7 @@ struct tn__connection {
     /* Under the pool's mutex. */
     enum tn__http_rank rank; /* of the request that has begun it */
     bool is_parked;          /* it is in progress, and no request drives it */
+    bool is_abandoned;       /* it was parked by a request that has got no other connection */
     bool is_for_renewals;    /* a renewal has borrowed it */
     struct tn__connection *next;
 };

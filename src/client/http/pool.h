@@ -26,7 +26,7 @@
  *   4  A request begins a connection only while fewer than TN_POOL_ATTEMPTS_MAX are in progress to
  *      that address. Handshakes delay the server's answers, and so cause more handshakes. So fewer
  *      begin at once to a near server, and only one after a timeout. An urgent request waits only
- *      for the young TLS handshakes of its own rank, and a shared renewal for none.
+ *      for a few TLS handshakes of its own rank, and a shared renewal for none.
  *   5  No thread holds the mutex while it waits for the network, or reads a file.
  *   6  A request borrows only while fewer than a bound of its class are in flight to the endpoint.
  *      The others queue in their order, and adoptions by `needed_by`. So the descriptors and the

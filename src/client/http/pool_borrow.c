@@ -71,6 +71,11 @@ static void collect(struct tn__borrower *borrower, tn_time now)
     uint32_t kept = 0;
     for (uint32_t i = 0; i < borrower->driven_count; i++) {
         struct tn__connection *connection = borrower->driven[i];
+        uint32_t index = tn__pool_address_index(&connection->route);
+        if (index < borrower->endpoint->choice.count) {
+            tn_time *moved_at = &borrower->endpoint->addresses[index].moved_at;
+            *moved_at = tn__larger(*moved_at, connection->worked_at);
+        }
         if (connection->state < TN_CONNECTION_READY &&
             (connection->is_new || tn__pool_may_go_on(borrower->pool, connection, now))) {
             borrower->driven[kept++] = connection;
@@ -85,7 +90,6 @@ static void collect(struct tn__borrower *borrower, tn_time now)
             tn__pool_discard(borrower->pool, connection);
             continue;
         }
-        uint32_t index = tn__pool_address_index(&connection->route);
         if (index < borrower->endpoint->choice.count) {
             tn_time *overtaken_at = &borrower->endpoint->addresses[index].overtaken_at;
             *overtaken_at = tn__larger(*overtaken_at, connection->begun_at);
@@ -116,6 +120,7 @@ static void park(struct tn__borrower *borrower, struct tn__connection *connectio
         tn__pool_discard(borrower->pool, connection);
     } else {
         connection->is_new = false;
+        connection->is_abandoned |= winner == NULL;
         connection->is_parked = true;
         tn__pool_wake_first(endpoint, &borrower->waiter);
     }
@@ -131,33 +136,53 @@ static uint64_t useful_attempts_max(const struct tn__borrower *borrower,
                                                   : TN_POOL_ATTEMPTS_MAX;
 }
 
-/* Invariant 4. Many handshakes at once all end late, and each step of a renewal waits behind all of
- * them, in the loop and at the server. Urgent requests get twice the useful number, because some of
- * their handshakes may hang at a frozen member behind a load balancer. */
+/* Many handshakes at once all end late, and the server lets each renewal wait behind all of them.
+ * So an urgent request waits for those of its rank, unless they may hang at a frozen member behind
+ * a load balancer: a later one is ready, or nothing has moved for a while. Their age does not show
+ * that, because all are slow on a loaded machine. */
+static bool may_begin_urgent(const struct tn__borrower *borrower,
+                             const struct tn__pool_address *target, tn_time now)
+{
+    const struct tn__pool_waiter *waiter = &borrower->waiter;
+    if (!borrower->http->secure || borrower->http->is_unbounded || waiter->task == NULL) {
+        return true;
+    }
+    tn_time moved_at = waiter->rank == TN_RANK_RENEWAL /* a returned connection serves it, too */
+                           ? tn__larger(target->moved_at, borrower->endpoint->answered_at)
+                           : target->moved_at;
+    uint32_t count = 0;
+    for (const struct tn__connection *connection = borrower->endpoint->attempts; connection != NULL;
+         connection = connection->next) {
+        count += tn__socket_address_equals(&connection->route.address, &target->address) &&
+                 connection->rank == waiter->rank && !connection->is_abandoned &&
+                 connection->begun_at >= target->overtaken_at &&
+                 now < tn__larger(connection->begun_at, moved_at) + STAGGER_NS;
+    }
+    return count < 2 * useful_attempts_max(borrower, target); /* some may hang unnoticed */
+}
+
+/* Invariant 4. */
 static bool may_begin(const struct tn__borrower *borrower, uint32_t index, tn_time now)
 {
-    const struct tn__http *http = borrower->http;
     const struct tn__pool_address *target = &borrower->endpoint->addresses[index];
+    if (borrower->driven_count == TN_POOL_DRIVEN_MAX) {
+        return false;
+    }
+    if (borrower->http->is_urgent) {
+        return may_begin_urgent(borrower, target, now);
+    }
     uint32_t count = 0;
     uint32_t young_count = 0;
-    uint32_t rivals_count = 0; /* young own ones of this rank, unless a later one is ready */
     for (const struct tn__connection *connection = borrower->endpoint->attempts; connection != NULL;
          connection = connection->next) {
         if (tn__socket_address_equals(&connection->route.address, &target->address)) {
-            bool is_young = now < connection->begun_at + STAGGER_NS;
             count++;
-            young_count += is_young;
-            rivals_count += is_young && connection->rank == borrower->waiter.rank &&
-                            connection->is_new && connection->begun_at >= target->overtaken_at;
+            young_count += now < connection->begun_at + STAGGER_NS;
         }
     }
-    uint64_t useful_max = useful_attempts_max(borrower, target);
     bool is_slow = target->timeout_at != 0 && now < target->timeout_at + SLOW_NS;
-    return borrower->driven_count < TN_POOL_DRIVEN_MAX &&
-           (http->is_urgent
-                ? !http->secure || http->is_unbounded || borrower->waiter.task == NULL ||
-                      rivals_count < 2 * useful_max
-                : count < TN_POOL_ATTEMPTS_MAX && young_count < (is_slow ? 1 : useful_max));
+    return count < TN_POOL_ATTEMPTS_MAX &&
+           young_count < (is_slow ? 1 : useful_attempts_max(borrower, target));
 }
 
 static uint32_t count_addresses_left(const struct tn__borrower *borrower)
@@ -314,7 +339,8 @@ static int plan(struct tn__borrower *borrower, struct tn__task *task, tn_time no
                                ? tn__smaller(borrower->next_address_at, borrower->deadline)
                                : borrower->deadline;
     if (leads_queue(borrower)) { /* a connection in progress gets older, or expires */
-        borrower->wait_until = tn__smaller(borrower->wait_until, now + STAGGER_NS);
+        tn_time pause_ns = borrower->http->is_urgent ? STAGGER_NS / 8 : STAGGER_NS;
+        borrower->wait_until = tn__smaller(borrower->wait_until, now + pause_ns);
     }
     if (error == TN_OK && !has_address_left && !has_own(borrower)) {
         error = fail_or_await_lookup(borrower, now);

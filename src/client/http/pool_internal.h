@@ -30,6 +30,7 @@ struct tn__pool_address {
     tn_time distrusted_at; /* the last fault; 0: none */
     tn_time timeout_at;    /* the last fault that was a timeout; 0: none */
     tn_time overtaken_at;  /* the latest beginning of a connection that has become ready */
+    tn_time moved_at;      /* the last step of a connection in progress */
     tn_time trip_ns;       /* the shortest round trip of a request; 0: none is known */
 };
 

@@ -473,6 +473,23 @@ static void a_handshake_that_hangs_holds_up_other_adoptions_only_for_a_moment(vo
     assert_int_equal(network.peers_count, 1 + 4 + 4);
 }
 
+/* On a loaded machine each handshake is slow, and further ones would delay all the more. */
+static void renewals_begin_no_further_handshakes_while_a_connection_serves_them(void **)
+{
+    SERVE_AFTER(1, "a GET /first", "200 ");
+    SERVE_AFTER(100, "a GET /next", "200 ");
+    serve_tls();
+    run("cp ca.pem changing.pem");
+    struct order order = {.endpoint = "localhost:1", .path = "/first", .is_urgent = true};
+    assert_int_equal(finish(start_job(order)), TN_OK);
+    network.tls_hangs = true;
+    order.path = "/next";
+    order.ms = 5000;
+    fill_bound(30, order);
+    pass_time(1000);
+    assert_int_equal(network.peers_count, 1 + 4);
+}
+
 static void a_renewal_takes_a_returned_connection_before_an_older_call(void **)
 {
     struct job *first = start_renewal_before_handshakes_hang();
@@ -504,6 +521,7 @@ int main(void)
         WITH_LOOP(a_disk_that_hangs_does_not_hold_up_an_urgent_request),
         WITH_LOOP(adoptions_and_renewals_each_make_few_handshakes_at_once),
         WITH_LOOP(a_handshake_that_hangs_holds_up_other_adoptions_only_for_a_moment),
+        WITH_LOOP(renewals_begin_no_further_handshakes_while_a_connection_serves_them),
         WITH_LOOP(a_renewal_takes_a_returned_connection_before_an_older_call),
     };
     return cmocka_run_group_tests(tests, make_files, remove_files);
