@@ -5,7 +5,8 @@
  * same member, also behind a load balancer. Every wait is bounded by a deadline on CLOCK_BOOTTIME,
  * and ends if the task is cancelled (task.h). The struct must not move during an operation.
  *
- * A deadline is hard, as the requests of a lock need it, unless tn__http_extend() was called. */
+ * A deadline is hard, as the requests of a lock need it, except by tn__http_extend() and by
+ * `answer_ns`. */
 #ifndef TN_CLIENT_CLIENT_HTTP_H
 #define TN_CLIENT_CLIENT_HTTP_H
 
@@ -145,6 +146,9 @@ struct tn__http {
     bool is_urgent;
     bool is_for_stream; /* the connection will carry a stream, so it does not return soon */
     tn_time needed_by;  /* of an adoption: when its lock ends. The earliest one is sent first */
+    /* With TLS, a request has this time from its sending, but not beyond `needed_by`. Otherwise a
+     * handshake that has ended late would be in vain. */
+    tn_time answer_ns;
     /* The requests neither wait for such a bound nor count against it. That is for the few shared
      * renewals, which are also urgent, and for a request whose answer waits for another client. */
     bool is_unbounded;

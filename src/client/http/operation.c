@@ -396,6 +396,10 @@ static int use_connection(struct tn__http *http, struct tn__http_operation *oper
         tn__pool_leave(http->tls.pool, &operation->ticket);
     }
     http->sent = operation->answer.sent = tn__clock_now();
+    if (http->secure) {
+        operation->deadline = tn__larger(
+            operation->deadline, tn__smaller(http->sent + http->answer_ns, http->needed_by));
+    }
     int status = encode_request(http, operation);
     return status == TN_OK ? go_to(operation, SENDS) : end_attempt(http, operation, status);
 }

@@ -158,7 +158,9 @@ static bool may_begin_urgent(const struct tn__borrower *borrower,
                  connection->begun_at >= target->overtaken_at &&
                  now < tn__larger(connection->begun_at, moved_at) + STAGGER_NS;
     }
-    return count < 2 * useful_attempts_max(borrower, target); /* some may hang unnoticed */
+    /* Renewals share a few connections. Each adoption needs its own, so both sides must stay busy,
+     * also while one of them waits for a processor. */
+    return count < (waiter->rank == TN_RANK_RENEWAL ? 2 : 8) * useful_attempts_max(borrower, target);
 }
 
 /* Invariant 4. */

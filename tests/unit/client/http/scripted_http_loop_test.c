@@ -22,6 +22,7 @@ struct order {
     bool is_unbounded;
     bool reads_line;
     tn_time needed_by;
+    tn_time answer_ns;
 };
 
 static struct job {
@@ -94,6 +95,7 @@ static struct job *start_job(struct order order)
     job->http.is_unbounded = order.is_unbounded;
     job->http.is_for_stream = order.reads_line;
     job->http.needed_by = order.needed_by;
+    job->http.answer_ns = order.answer_ns;
     tn__http_start(&job->http, "GET", order.path ? order.path : "/", nullptr,
                    order.reads_line ? TN_HTTP_HEAD : TN_HTTP_WHOLE, job->deadline);
     tn__task_init(&job->task, loop, step_job, job);
@@ -448,20 +450,20 @@ static void adoptions_and_renewals_each_make_few_handshakes_at_once(void **)
     struct order order = {.endpoint = "localhost:1", .is_urgent = true, .reads_line = true};
     fill_bound(20, order);
     pass_time(1);
-    assert_int_equal(network.peers_count, 1 + 4);
+    assert_int_equal(network.peers_count, 1 + 16);
     order.reads_line = false;
     fill_bound(20, order);
     pass_time(1);
-    assert_int_equal(network.peers_count, 1 + 4 + 4);
+    assert_int_equal(network.peers_count, 1 + 16 + 4);
     order.is_unbounded = true;
     fill_bound(1, order);
     pass_time(1);
-    assert_int_equal(network.peers_count, 1 + 4 + 4 + 1);
+    assert_int_equal(network.peers_count, 1 + 16 + 4 + 1);
     size_t costly_count = 0;
     for (size_t i = 0; i < jobs_count; i++) {
         costly_count += jobs[i].task.is_costly;
     }
-    assert_int_equal(costly_count, 4 + 4); /* a shared renewal gives way to no other task */
+    assert_int_equal(costly_count, 16 + 4); /* a shared renewal gives way to no other task */
 }
 
 static void a_handshake_that_hangs_holds_up_other_adoptions_only_for_a_moment(void **)
@@ -469,8 +471,24 @@ static void a_handshake_that_hangs_holds_up_other_adoptions_only_for_a_moment(vo
     (void)start_renewal_before_handshakes_hang();
     fill_bound(20,
                (struct order){.endpoint = "localhost:1", .is_urgent = true, .reads_line = true});
-    pass_time(300);
-    assert_int_equal(network.peers_count, 1 + 4 + 4);
+    pass_time(240);
+    assert_int_equal(network.peers_count, 1 + 16);
+    pass_time(140);
+    assert_in_range(network.peers_count, 1 + 17, 1 + 20);
+}
+
+static void a_request_after_a_late_handshake_gets_its_time_until_its_lock_ends(void **)
+{
+    SERVE_AFTER(300, "a GET /slow", "500 ");
+    serve_tls();
+    run("cp ca.pem changing.pem");
+    struct order order = {
+        .endpoint = "localhost:1", .path = "/slow", .ms = 100, .answer_ns = 400 * MS};
+    order.needed_by = IN(5000);
+    assert_int_equal(finish(start_job(order)), TN_OK);
+    order.needed_by = IN(200);
+    assert_int_equal(finish(start_job(order)), TN_ERROR_TIMEOUT);
+    assert_int_equal(elapsed_ms(), 300 + 200);
 }
 
 /* On a loaded machine each handshake is slow, and further ones would delay all the more. */
@@ -521,6 +539,7 @@ int main(void)
         WITH_LOOP(a_disk_that_hangs_does_not_hold_up_an_urgent_request),
         WITH_LOOP(adoptions_and_renewals_each_make_few_handshakes_at_once),
         WITH_LOOP(a_handshake_that_hangs_holds_up_other_adoptions_only_for_a_moment),
+        WITH_LOOP(a_request_after_a_late_handshake_gets_its_time_until_its_lock_ends),
         WITH_LOOP(renewals_begin_no_further_handshakes_while_a_connection_serves_them),
         WITH_LOOP(a_renewal_takes_a_returned_connection_before_an_older_call),
     };
