@@ -160,7 +160,8 @@ static bool may_begin_urgent(const struct tn__borrower *borrower,
     }
     /* Renewals share a few connections. Each adoption needs its own, so both sides must stay busy,
      * also while one of them waits for a processor. */
-    return count < (waiter->rank == TN_RANK_RENEWAL ? 2 : 8) * useful_attempts_max(borrower, target);
+    return count <
+           (waiter->rank == TN_RANK_RENEWAL ? 2 : 8) * useful_attempts_max(borrower, target);
 }
 
 /* Invariant 4. */
