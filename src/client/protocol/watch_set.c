@@ -280,16 +280,20 @@ static bool fits_watch_stream(const struct tn__watch_stream *stream, uint32_t co
            (cluster == stream->client.cluster || cluster == 0 || stream->client.cluster == 0);
 }
 
+/* Why streams merge. New watchers may come by thousands, so each moves as few others as it can. */
+enum merge_cause : uint8_t { FOR_NEW_WATCHER, FOR_FEWER_STREAMS, FOR_CROWD };
+
 /* The smallest stream that `stream` may absorb; NULL: there is none. */
 static struct tn__watch_stream *find_absorbable(const struct tn__watch_stream *stream,
-                                                bool is_crowded)
+                                                enum merge_cause cause)
 {
+    uint32_t count_max = stream->watchers_count * (cause == FOR_NEW_WATCHER ? 1 : 2);
     const struct tn__watch_link *head = &stream->set->shared;
     struct tn__watch_stream *best = nullptr;
     for (const struct tn__watch_link *link = head->next; link != head; link = link->next) {
         struct tn__watch_stream *other = link->owner;
-        if (other != stream && !other->is_paused && (is_crowded || is_stream_calm(other)) &&
-            other->watchers_count <= 2 * stream->watchers_count &&
+        if (other != stream && !other->is_paused && (cause == FOR_CROWD || is_stream_calm(other)) &&
+            other->watchers_count <= count_max &&
             fits_watch_stream(stream, other->watchers_count, other->request_bytes,
                               other->client.cluster) &&
             (best == nullptr || other->watchers_count < best->watchers_count)) {
@@ -311,7 +315,7 @@ static struct tn__watch_stream *find_mergeable(const struct tn__watch_set *set)
         if (wastes_stream_bytes(stream) || stream->slots_count > 2 * stream->watchers_count) {
             return stream;
         }
-        if (is_stream_calm(stream) && find_absorbable(stream, false) != nullptr) {
+        if (is_stream_calm(stream) && find_absorbable(stream, FOR_FEWER_STREAMS) != nullptr) {
             return stream;
         }
     }
@@ -338,11 +342,11 @@ static void absorb_stream(struct tn__watch_stream *stream, struct tn__watch_stre
 
 /* `first` may be NULL. An absorbed stream leaves the list during the search. */
 static void absorb_streams(struct tn__watch_stream *stream, struct tn__watch_stream *first,
-                           bool is_crowded)
+                           enum merge_cause cause)
 {
     struct tn__watch_link absorbed = {.next = &absorbed, .before = &absorbed};
-    struct tn__watch_stream *other = first != nullptr ? first : find_absorbable(stream, is_crowded);
-    for (; other != nullptr; other = find_absorbable(stream, is_crowded)) {
+    struct tn__watch_stream *other = first != nullptr ? first : find_absorbable(stream, cause);
+    for (; other != nullptr; other = find_absorbable(stream, cause)) {
         absorb_stream(stream, other, &absorbed);
     }
     while ((other = take_first_linked(&absorbed)) != nullptr) {
@@ -419,7 +423,7 @@ void tn__watch_set_open(struct tn__watch_set *set, struct tn__watch_stream *stre
     set->openings_count++;
     struct tn__watcher *first = set->ready.next->owner;
     if (first == nullptr) {
-        absorb_streams(stream, find_mergeable(set), false);
+        absorb_streams(stream, find_mergeable(set), FOR_FEWER_STREAMS);
         tn_assert(stream->watchers_count > 0);
         return;
     }
@@ -434,7 +438,7 @@ void tn__watch_set_open(struct tn__watch_set *set, struct tn__watch_stream *stre
     if (may_share_stream(first, is_crowded)) {
         take_ready_watchers(stream, is_crowded);
         if (count_small_streams(set) >= STREAMS_FEW) {
-            absorb_streams(stream, nullptr, is_crowded);
+            absorb_streams(stream, nullptr, is_crowded ? FOR_CROWD : FOR_NEW_WATCHER);
         }
     }
 }

@@ -17,8 +17,9 @@
  * A server confirms on each stream that it *shares*. Until one has done so, and at etcd or an older
  * member, each stream has one watcher.
  *
- * - A stream absorbs only streams with at most twice its watchers. So a watcher is requested a
- *   logarithmic number of times, and the sizes of the streams that remain are far apart.
+ * - A stream absorbs only streams with at most twice its watchers, and the stream of a new watcher
+ *   only those with at most as many. So a watcher is requested a logarithmic number of times, and
+ *   the sizes of the streams that remain are far apart.
  * - It absorbs only *calm* streams, which get progress notifications and few bytes between them. A
  *   watcher that *lags* opens a stream of its own, so it stays there until it has caught up.
  * - If the set is *crowded* with small streams, neither calm nor lag counts. That bounds them.

@@ -556,7 +556,7 @@ static void merges_cost_each_watcher_a_few_requests(void **)
 {
     assert_true(open_watches(5000, 5000) < 1.5);
     double few = open_watches(1000, 1);
-    assert_true(few < 10 && open_watches(10000, 1) < 1.3 * few);
+    assert_true(few < 7 && open_watches(10000, 1) < 1.3 * few);
 }
 
 int main(int argc, char **argv)
