@@ -21,6 +21,8 @@
 
 constexpr int EVENTS_MAX = 256;
 constexpr tn_time TURN_NS = TN_MILLISECOND;
+/* So many steps take about as long as one costly step. */
+constexpr uint32_t OVERTAKINGS_MAX = 64;
 /* If the kernel can't watch a descriptor, its task tries it this often. */
 constexpr int BLIND_MS = 20;
 constexpr uint64_t TIMER_EVENT = UINT64_MAX;
@@ -51,6 +53,7 @@ struct tn__loop {
     struct descriptor *descriptors;
     size_t descriptors_count;
     tn_time polled_at;
+    uint32_t overtakings_count; /* steps that have run while the first costly one was ready */
     bool closes_itself;
 
     pthread_mutex_t mutex; /* guards the rest */
@@ -247,7 +250,9 @@ static void take_signals(struct tn__loop *loop)
 
 static struct tn__task *find_ready(const struct tn__loop *loop)
 {
-    struct tn__task *task = nullptr;
+    struct tn__task *task = loop->overtakings_count >= OVERTAKINGS_MAX
+                                ? TAILQ_FIRST(&loop->ready[URGENT_AND_COSTLY])
+                                : nullptr;
     for (int i = 0; i < PRIORITIES && task == nullptr; i++) {
         task = TAILQ_FIRST(&loop->ready[i]);
     }
@@ -290,6 +295,8 @@ static void poll_events(struct tn__loop *loop)
 
 static void run_task(struct tn__loop *loop, struct tn__task *task)
 {
+    const struct tn__task *costly = TAILQ_FIRST(&loop->ready[URGENT_AND_COSTLY]);
+    loop->overtakings_count = costly != nullptr && costly != task ? loop->overtakings_count + 1 : 0;
     TAILQ_REMOVE(ready_list_of(loop, task), task, in_ready);
     task->place = TN_TASK_RUNS;
     pthread_mutex_unlock(&loop->mutex);

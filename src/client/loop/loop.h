@@ -15,7 +15,7 @@
  *      what only tasks in the loop use needs no mutex.
  *   2  A task that is not urgent runs only if no urgent one is ready. The loop looks for events and
  *      due times after each millisecond of work. So an urgent task waits for at most one step.
- *      In the same way a costly step of an urgent task runs only if no other urgent one is ready.
+ *      A costly step of an urgent task lets other urgent ones go first, but at most 64 of them.
  *   3  A descriptor reports one event for each wait (EPOLLONESHOT). So a socket needs no removal
  *      before it is closed or passed to another thread, even if a child process has a copy. */
 #ifndef TN_CLIENT_LOOP_H

@@ -267,6 +267,32 @@ static void a_costly_step_waits_for_other_urgent_tasks_but_for_no_ordinary_one(v
     assert_false(costly.task.is_costly);
 }
 
+static struct waiter crowd[200];
+
+static int add_crowd(struct tn__task *)
+{
+    tn__loop_add(&costly.task);
+    for (size_t i = 0; i < 200; i++) {
+        init_waiter(&crowd[i], -1, 0);
+        crowd[i].task.is_urgent = true;
+        tn__loop_add(&crowd[i].task);
+    }
+    return DONE;
+}
+
+static void urgent_tasks_do_not_starve_a_costly_step(void **)
+{
+    struct tn__task adder;
+    init_waiter(&costly, -1, 0);
+    costly.task.is_urgent = costly.task.is_costly = true;
+    tn__task_init(&adder, loop, add_crowd, nullptr);
+    tn__loop_add(&adder);
+    assert_int_equal(tn__loop_await(&adder), DONE);
+    assert_int_equal(tn__loop_await(&crowd[199].task), DONE);
+    assert_int_equal(tn__loop_await(&costly.task), DONE);
+    assert_int_equal(costly.place - crowd[0].place, 64);
+}
+
 static void *wake_waiter(void *context)
 {
     struct waiter *waiter = context;
@@ -307,6 +333,7 @@ int main(void)
         WITH_LOOP(a_parked_task_can_be_recalled_until_its_first_step),
         WITH_LOOP(an_urgent_task_goes_first_and_one_that_yields_starves_no_other),
         WITH_LOOP(a_costly_step_waits_for_other_urgent_tasks_but_for_no_ordinary_one),
+        WITH_LOOP(urgent_tasks_do_not_starve_a_costly_step),
         WITH_LOOP(another_thread_wakes_a_blocking_task_also_while_it_moves_to_the_loop),
     };
     return cmocka_run_group_tests(tests, nullptr, nullptr);
