@@ -189,14 +189,25 @@ static void allow_time_for_votes(struct tn__lock_client *client)
     session->end = tn__larger(session->end, end);
 }
 
+/* A further member can share the handshakes. But `home` may be frozen, and would delay all. */
+static uint32_t choose_after_busy_member(const struct tn__lock_client *client)
+{
+    const struct tn__lock_endpoints *endpoints = client->options.endpoints;
+    uint32_t busy = client->last_call.endpoint;
+    uint32_t avoided = 1U << busy | 1U << client->home | endpoints->witnesses;
+    return (uint32_t)__builtin_popcount(avoided) < endpoints->count
+               ? tn__lock_endpoints_best(endpoints, avoided)
+               : busy;
+}
+
 static void on_follow_answer(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
     struct tn__lock_session *session = &client->session;
     session->sent = event->sent;
     session->silence_ns =
         event->kind == TN_LOCK_GOT_TIMEOUT ? client->last_call.deadline - client->called_at : 0;
-    if (event->is_busy) { /* the next endpoint is no faster, and may be the faulty one */
-        session->successor = client->last_call.endpoint + 1;
+    if (event->is_busy) {
+        session->successor = choose_after_busy_member(client) + 1;
     }
     if (event->kind == TN_LOCK_GOT_OK) {
         /* If all members are slow, the next timeouts are longer, and the adoptions cease. */

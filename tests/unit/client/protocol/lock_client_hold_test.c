@@ -350,18 +350,23 @@ static void a_refused_adoption_is_followed_by_a_renewal(void **)
     EXPECT("RELEASE@0 id=a by-name");
 }
 
-static void an_adoption_stays_with_a_member_that_is_busy_with_the_others(void **)
+static void an_adoption_that_has_waited_behind_others_does_not_go_to_its_former_member(void **)
 {
     hold_adoptable(3);
     LINE("HOLD", MOVED, .successor = 1);
-    for (int i = 0; i < 2; i++) {
+    for (uint32_t endpoint = 1; endpoint <= 2; endpoint++) {
         STEP("HOLD now", TIMEOUT);
-        ANSWER(OPEN_SESSION, 1, TIMEOUT, .is_busy = true);
+        ANSWER(OPEN_SESSION, endpoint, TIMEOUT, .is_busy = true);
     }
     STEP("HOLD now", TIMEOUT);
-    ANSWER(OPEN_SESSION, 1, TIMEOUT);
+    expect_call(TN_LOCK_OP_OPEN_SESSION, 1);
+
+    hold_adoptable(2);
+    LINE("HOLD", MOVED, .successor = 1);
     STEP("HOLD now", TIMEOUT);
-    expect_call(TN_LOCK_OP_OPEN_SESSION, 2);
+    ANSWER(OPEN_SESSION, 1, TIMEOUT, .is_busy = true);
+    STEP("HOLD now", TIMEOUT);
+    expect_call(TN_LOCK_OP_OPEN_SESSION, 1);
 }
 
 static void a_late_renewal_is_looked_for_until_its_connection_ends(void **)
@@ -559,7 +564,8 @@ int main(void)
         cmocka_unit_test(without_tokens_no_grant_continues_a_lock_after_its_deadline),
         cmocka_unit_test(a_member_with_a_shorter_lease_time_is_not_left_for_that),
         cmocka_unit_test(a_refused_adoption_is_followed_by_a_renewal),
-        cmocka_unit_test(an_adoption_stays_with_a_member_that_is_busy_with_the_others),
+        cmocka_unit_test(
+            an_adoption_that_has_waited_behind_others_does_not_go_to_its_former_member),
         cmocka_unit_test(a_late_renewal_is_looked_for_until_its_connection_ends),
         cmocka_unit_test(an_adoption_behind_a_load_balancer_gets_short_timeouts),
         cmocka_unit_test(a_slow_first_answer_lengthens_the_time_for_the_votes),
