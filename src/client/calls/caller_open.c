@@ -22,6 +22,7 @@ void tn__caller_warn(const struct tn__caller *caller, const char *format, ...)
                     : 0;
     va_list arguments;
     va_start(arguments, format);
+    /* NOLINTNEXTLINE(clang-analyzer-security.VAList): it does not know the va_start() of C23 */
     (void)vsnprintf(text + at, sizeof(text) - at, format, arguments);
     va_end(arguments);
     char line[sizeof(text)];

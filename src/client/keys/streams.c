@@ -211,6 +211,7 @@ void tn__streams_warn(struct tn__streams *streams, const struct tn__subscriber *
     char text[TN_CALL_MESSAGE_BYTES];
     va_list arguments;
     va_start(arguments, format);
+    /* NOLINTNEXTLINE(clang-analyzer-security.VAList): it does not know the va_start() of C23 */
     (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
     tn_time now = tn__clock_now();
