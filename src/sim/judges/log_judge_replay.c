@@ -158,7 +158,7 @@ static void apply_once(struct tn__log_judge *judge, const struct tn__sight *sigh
     }
 }
 
-/* inv.P5: a client has proposed these bytes, and was not told that they are not chosen. */
+/* inv.P5: a client has proposed these bytes. */
 static bool was_proposed(struct tn__log_judge *judge, const struct tn__sight *sight,
                          uint64_t number, const struct tn__log_command *command)
 {
@@ -175,12 +175,23 @@ static bool was_proposed(struct tn__log_judge *judge, const struct tn__sight *si
                command->name);
         return false;
     }
-    if (operation->outcome == TN_LOG_OUTCOME_NOT_CHOSEN &&
+    return true;
+}
+
+/* N4: no slot holds a command that was called not chosen. A call may end so after the group has
+ * refused its copy. The judge meets that slot again after a recovery, which must refuse it, too. */
+static void judge_not_chosen(struct tn__log_judge *judge, const struct tn__sight *sight,
+                             uint64_t number, const struct tn__judged_slot *slot)
+{
+    struct tn__log_operation *operation = &judge->operations[slot->name - 1];
+    bool is_refused = slot->told == TN__LOG_ANSWER_EVICTED || slot->told == TN__LOG_ANSWER_FULL ||
+                      slot->told == TN__LOG_ANSWER_NOT_LEADER;
+    if (operation->outcome == TN_LOG_OUTCOME_NOT_CHOSEN && !(is_refused && operation->is_refused) &&
         !tn__judged_may_be_revived(judge, tn__judged_group_of(judge, sight->key), number)) {
         BROKEN("N4", SLOT " holds command %" PRIu64 ", which was called not chosen", number,
-               command->name);
+               slot->name);
     }
-    return true;
+    operation->is_refused |= is_refused;
 }
 
 /* G4: the survivor's groups go on with it alone, and the others are dissolved. */
@@ -350,9 +361,7 @@ void tn__judge_replay_value(struct tn__log_judge *judge, const struct tn__sight 
             } else {
                 (void)tn__judge_apply(judge, sight, slot, &envelope); /* the slot has its answer */
             }
-            judge->operations[slot->name - 1].is_refused |= slot->told == TN__LOG_ANSWER_EVICTED ||
-                                                            slot->told == TN__LOG_ANSWER_FULL ||
-                                                            slot->told == TN__LOG_ANSWER_NOT_LEADER;
+            judge_not_chosen(judge, sight, number, slot);
         }
     } else if (value->kind == TN_LOG_VALUE_CONFIGURATION) {
         reconfigure(judge, group, number, value);
