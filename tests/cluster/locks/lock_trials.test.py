@@ -208,7 +208,7 @@ class WithWitness(Members):
         out = cluster.run([TENURE, "members", "--endpoints", self.endpoint(index)])[1]
         return all(f":{self.peers_of[one][one]}" in out for one in range(3))
 
-    def stop(self):
+    def close(self):
         self.signal(signal.SIGKILL, 0, 1, 2)
         self.relay.stop()
 
@@ -397,7 +397,7 @@ def a_lock_and_a_leader_outlast_a_partition_with_a_witness(lock, _members):
     leader = lock.another(members).hold(**{} if lock.is_durable else {"TENURE_TABLE": "leader"})
     yield from outlasts(lock.another(members), lambda: members.relay.cut({0}))
     assert leader.works()
-    yield members.stop
+    yield members.close
 
 
 def a_forced_release_outlasts_the_crash_of_the_member(lock, members):

@@ -114,7 +114,7 @@ def wait_for(holds, seconds=PATIENCE):
 
 
 def start(arguments, **more):
-    process = subprocess.Popen(arguments, stdin=subprocess.DEVNULL, text=True,
+    process = subprocess.Popen(arguments, stdin=more.pop("stdin", subprocess.DEVNULL), text=True,
                                env=more.pop("env", environment()), **more)
     started.append(process)
     return process
@@ -248,34 +248,59 @@ class Cluster:
     def endpoints(self):
         return ",".join(self.endpoint(i) for i in range(len(self.names)))
 
-    def start(self, index, *flags):
+    def peers(self, index):
+        """The value of --peers for that member."""
+        return ",".join(f"{name}=127.0.0.1:{port}"
+                        for name, port in zip(self.names, self.peers_of[index]))
+
+    def peer_flags(self, index):
+        if len(self.names) == 1:
+            return []
+        return ["--peers", self.peers(index),
+                "--listen-peer", f"127.0.0.1:{self.peer_ports[index]}"]
+
+    def command(self, index, *flags):
         name = self.names[index]
-        arguments = [self.program or TENURED, "--name", name,
-                     "--listen-client", self.endpoint(index),
-                     "--data-dir", str(self.folder / name), *self.flags, *flags]
-        if len(self.names) > 1:
-            peers = [f"{other}=127.0.0.1:{port}"
-                     for other, port in zip(self.names, self.peers_of[index])]
-            arguments += ["--peers", ",".join(peers),
-                          "--listen-peer", f"127.0.0.1:{self.peer_ports[index]}"]
-        log = open(self.folder / f"{name}.log", "a")  # pylint: disable=consider-using-with
-        self.members[index] = start(arguments, stdout=log, stderr=log)
-        log.close()
+        return [self.program or TENURED, "--name", name, "--listen-client", self.endpoint(index),
+                "--data-dir", str(self.folder / name), *self.flags, *flags, *self.peer_flags(index)]
+
+    def launch(self, index, command, **options):
+        """Runs any command as that member. The options are those of subprocess.Popen."""
+        with open(self.log_file(index), "a") as log:
+            self.members[index] = start(command, **{"stdout": log, "stderr": log, **options})
         return self.members[index]
+
+    def start(self, index, *flags):
+        return self.launch(index, self.command(index, *flags))
 
     def start_all(self, *flags):
         for index in range(len(self.names)):
             self.start(index, *flags)
         return self
 
+    def stop(self, index, seconds=PATIENCE):
+        """Returns the status with which the member ends after SIGTERM."""
+        self.members[index].terminate()
+        return self.members[index].wait(seconds)
+
+    def kill(self, index):
+        self.members[index].kill()
+        self.members[index].wait()
+
+    def log_file(self, index):
+        return self.folder / f"{self.names[index]}.log"
+
     def log(self, index):
-        return (self.folder / f"{self.names[index]}.log").read_text()
+        return self.log_file(index).read_text()
+
+    def logs(self):
+        return "\n".join(map(self.log, range(len(self.names))))
 
     def wait_ready(self):
         """Until every member answers, votes and is connected to all."""
         for index in range(len(self.names)):
             if not wait_for(lambda i=index: self.is_ready(i)):
-                raise RuntimeError("\n".join(self.log(i) for i in range(len(self.names))))
+                raise RuntimeError(self.logs())
         return self
 
     def is_ready(self, index):
@@ -296,3 +321,42 @@ class Cluster:
             if status == 0 and last_object(out).get("state") == "owned":
                 return index
         return None
+
+
+class Member:
+    """A Cluster of one named member, for tests in which each member has its own flags and life.
+    The member runs alone unless its flags name others."""
+
+    def __init__(self, folder, name, *flags, lease="1s", program=None, before=()):
+        """`before` is a wrapper command, such as env or strace."""
+        self.cluster = Cluster(1, lease, scratch=folder)
+        self.cluster.names, self.cluster.program = [name], program
+        self.name, self.flags, self.before = name, list(flags), before
+        self.directory, self.log_file = folder / name, self.cluster.log_file(0)
+        (self.peer,), (self.port,) = self.cluster.peer_ports, self.cluster.client_ports
+        self.endpoint = self.cluster.endpoint(0)
+        self.process = None
+
+    def launch(self, command, **options):
+        self.process = self.cluster.launch(0, list(map(str, command)), **options)
+        return self
+
+    def start(self, *flags, **options):
+        return self.launch([*self.before, *self.cluster.command(0, *self.flags, *flags)], **options)
+
+    def start_as_etcd(self, program, name, *flags):
+        """Starts tenured or etcd alone, by etcd's command line and with this --name."""
+        client, peer = f"http://{self.endpoint}", f"http://127.0.0.1:{self.peer}"
+        return self.launch([program, "--name", name, "--data-dir", self.directory,
+                            "--listen-client-urls", client, "--advertise-client-urls", client,
+                            "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+                            "--initial-cluster", f"{name}={peer}", *flags])
+
+    def stop(self):
+        return self.cluster.stop(0)
+
+    def kill(self):
+        self.cluster.kill(0)
+
+    def log(self):
+        return self.cluster.log(0)
