@@ -217,17 +217,9 @@ def a_full_etcd_is_taken_over() -> None:
         suite.skip("a_full_etcd_is_taken_over", "no etcd here")
         return
     store = Store(SCRATCH, "etcd")
-    client, peer = f"http://{store.endpoint}", f"http://127.0.0.1:{store.peer}"
 
     def start(program: str) -> Store:
-        with open(store.log_file, "a") as log:
-            store.process = cluster.start(
-                [program, "--name", "a", "--data-dir", str(store.directory),
-                 "--listen-client-urls", client, "--advertise-client-urls", client,
-                 "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-                 "--initial-cluster", f"a={peer}", "--quota-backend-bytes", str(MIB)],
-                stdout=log, stderr=log)
-        return store.wait_open()
+        return store.start_as_etcd(program, "a", "--quota-backend-bytes", MIB).wait_open()
 
     start("etcd")
     assert cluster.wait_for(lambda: not overwrite(store, MIB) and alarms(store)), store.log()

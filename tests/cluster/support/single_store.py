@@ -22,27 +22,11 @@ def tenure(*arguments, typed=b"", seconds=120, **more):
     return done.returncode, done.stdout, done.stderr.decode()
 
 
-class Store:
-    """One member, which runs alone unless its flags name others. `before` is a wrapper command."""
+class Store(cluster.Member):
+    token = None  # for post()
 
     def __init__(self, folder, name, *flags, before=()):
-        self.name = name
-        self.directory = folder / name
-        self.log_file = folder / f"{name}.log"
-        self.peer, client = cluster.free_ports(2)
-        self.endpoint = f"127.0.0.1:{client}"
-        self.flags = [str(flag) for flag in flags]
-        self.before = list(before)
-        self.process = None
-        self.token = None
-
-    def start(self, *flags):
-        with open(self.log_file, "a") as log:
-            self.process = cluster.start(
-                [*self.before, cluster.TENURED, "--name", self.name, "--data-dir",
-                 str(self.directory), "--listen-client", self.endpoint, "--lease", "1s",
-                 "--max-txn-ops", "10000", *self.flags, *map(str, flags)], stdout=log, stderr=log)
-        return self
+        super().__init__(folder, name, "--max-txn-ops", "10000", *flags, before=before)
 
     def wait_open(self):
         """Waits until the store answers a linearizable read, or refuses it for lack of a user
@@ -53,13 +37,6 @@ class Store:
         if not cluster.wait_for(answers):
             raise RuntimeError(f"the store of {self.name} does not open:\n{self.log()}")
         return self
-
-    def stop(self):
-        self.process.terminate()
-        return self.process.wait()
-
-    def log(self):
-        return self.log_file.read_text()
 
     def post(self, path, body):
         """The response body; empty if the member does not respond."""

@@ -35,14 +35,7 @@ class Server(single_store.Store):
 
     def __init__(self, program, *flags):
         super().__init__(pathlib.Path(tempfile.mkdtemp(dir=SCRATCH)), pathlib.Path(program).name)
-        client, peer = f"http://{self.endpoint}", f"http://127.0.0.1:{self.peer}"
-        with open(self.log_file, "w") as log:
-            self.process = cluster.start(
-                [program, "--name", "a", "--data-dir", str(self.directory),
-                 "--listen-client-urls", client, "--advertise-client-urls", client,
-                 "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-                 "--initial-cluster", f"a={peer}", *flags], stdout=log, stderr=log)
-        self.wait_open()
+        self.start_as_etcd(program, "a", *flags).wait_open()
 
     def check(self, name, holds, seen=""):
         suite.check(f"{self.name}: {name}", holds, str(seen)[-3000:])
