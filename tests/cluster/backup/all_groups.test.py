@@ -11,7 +11,6 @@ import os
 import pathlib
 import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 import time
@@ -20,6 +19,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "house"))
 import cluster  # noqa: E402
 import tap  # noqa: E402
+from shard_member import ShardMember  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="all-groups-"))
 FEW_FILES = ["sh", "-c", 'ulimit -n 1024 && exec "$@"', "sh"]
@@ -28,40 +28,21 @@ serial = itertools.count()
 suite = tap.Suite()
 
 
-def new_path():
+def new_path(name="saved"):
     """A name in an empty folder."""
     (folder := SCRATCH / str(next(serial))).mkdir()
-    return folder / "saved"
+    return folder / name
 
 
-class Member:
-    def __init__(self, name, *flags, data=None, **variables):
-        self.data = data or new_path()
-        self.endpoint = f"127.0.0.1:{cluster.free_ports(1)[0]}"
-        with open(f"{self.data}.log", "a") as log:
-            self.process = subprocess.Popen(
-                [*FEW_FILES, cluster.BUILD / "tests" / "shard_member", "--name", name,
-                 "--data-dir", self.data, "--lease", "1s", "--listen-client", self.endpoint,
-                 *flags], text=True, stderr=log, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                env=cluster.environment(**variables))
-        cluster.started.append(self.process)
-
-    def do(self, verb, groups, *words):
-        """The command's result in each of the groups."""
-        self.process.stdin.write("".join(f"{verb} {group} {' '.join(words)}\n" for group in groups))
-        self.process.stdin.flush()
-        answers = [self.process.stdout.readline().split() for _ in groups]
-        assert all(one[:1] == ["TN_OK"] for one in answers), (
-            answers, pathlib.Path(f"{self.data}.log").read_text()[-3000:])
-        return [int(one[1]) for one in answers if verb not in ("open", "delete")]
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
+def start(name, *flags, data=None, **variables):
+    """`data` is an existing data directory, which has the member's name."""
+    member = ShardMember((data or new_path()).parent, name, *flags, before=FEW_FILES)
+    assert data in (None, member.directory), data
+    return member.start(env=cluster.environment(**variables))
 
 
 def alone(groups, *flags, **variables):
-    member = Member("a", *flags, **variables)
+    member = start("a", *flags, **variables)
     member.do("open", groups)
     member.do("add", groups)
     return member
@@ -105,7 +86,7 @@ def placed_groups():
     """Group 0 is on all, 1 only on a, 2 only on b, and 3 is dissolved. w is a witness."""
     ports = cluster.free_ports(4)
     peers = ",".join(f"{name}=127.0.0.1:{port}" for name, port in zip("abw", ports))
-    a, b, w = (Member(name, "--peers", peers, *["--witness"] * (name == "w")) for name in "abw")
+    a, b, w = (start(name, "--peers", peers, *["--witness"] * (name == "w")) for name in "abw")
     for member in a, b:
         for group, names in (0, ""), (1, "a"), (2, "b"):
             member.do("open", [group], names)
@@ -113,8 +94,8 @@ def placed_groups():
     b.do("add", [2, 2, 2])
     for words in ["found", "3", "a,b"], ["dissolve", "3", "--yes"]:
         assert (done := tool("groups", *words, "--endpoints", a.endpoint))[0] == 0, done
-    follower = Member("f", "--follower", "--listen-peer", f"127.0.0.1:{ports[3]}", "--join",
-                      f"127.0.0.1:{ports[0]}")
+    follower = start("f", "--follower", "--listen-peer", f"127.0.0.1:{ports[3]}", "--join",
+                     f"127.0.0.1:{ports[0]}")
     follower.do("open", [0])
     follower.do("read", [0])
     dead = alone([])
@@ -142,12 +123,12 @@ def placed_groups():
     for member in a, b, w, follower:
         member.kill()
 
-    data = new_path()
+    data = new_path("a")
     expect("the_restore_says_what_follows", tool("restore", folder, "--data-dir", data), 0,
            "group 0 ", "group 1 ", "group 2 ", "other groups begin empty", "disk must hold all",
            "tenure groups remove")
     peers = peers.rsplit(",", 1)[0]
-    a, b = Member("a", "--peers", peers, data=data), Member("b", "--peers", peers)
+    a, b = start("a", "--peers", peers, data=data), start("b", "--peers", peers)
     for member in a, b:
         member.do("open", range(4))
     equal("each_member_has_all_groups", [one.do("read", range(4)) for one in (a, b)],
@@ -248,7 +229,7 @@ def invalid_dates(folder, store):
     """The first fencing token of a new cluster is computed from the date."""
     member, shift = alone([0]), new_path()
     member.kill()
-    former = [file.read_bytes() for file in sorted(member.data.glob("words.*"))]
+    former = [file.read_bytes() for file in sorted(member.directory.glob("words.*"))]
     shifted = ["env", f"LD_PRELOAD={cluster.BUILD / 'tests' / 'wall_clock.so'}",
                f"WALL_CLOCK_FILE={shift}", "ASAN_OPTIONS=verify_asan_link_order=0"]
     for year in 1971, 2020, 2080:
@@ -256,11 +237,12 @@ def invalid_dates(folder, store):
         data = new_path()
         for name, words in (("a_restore_of_groups", ["restore", folder, "--data-dir", data]),
                             ("a_restore_of_the_store", ["restore", store, "--data-dir", data]),
-                            ("a_recovery", ["recover", member.data, "--yes"])):
+                            ("a_recovery", ["recover", member.directory, "--yes"])):
             expect(f"{name}_is_refused_in_{year}", tool(*words, before=shifted), 1, "Set the clock")
         equal(f"no_directory_is_made_in_{year}", neighbours(data), [])
     suite.check("the_refused_recovery_changes_nothing",
-                [file.read_bytes() for file in sorted(member.data.glob("words.*"))] == former != [])
+                [file.read_bytes() for file in sorted(member.directory.glob("words.*"))]
+                == former != [])
 
 
 def destinations(member):
@@ -316,7 +298,7 @@ def lost_groups():
     member, folder = alone([0, 1, 2]), new_path()
     assert save(folder, member)[0] == 0
     member.kill()
-    member = Member("a", data=member.data)
+    member = start("a", data=member.directory)
     member.do("open", [0, 1])
     member.do("add", [0, 1])
     assert (done := tool("groups", "dissolve", "2", "--yes", "--endpoints",
@@ -340,7 +322,7 @@ def emptied_groups():
 
     assert save(folder, member)[0] == save_one()[0] == 0
     member.kill()
-    data, former, member = member.data, (contents(folder), file.read_bytes()), alone([0, 1])
+    data, former, member = member.directory, (contents(folder), file.read_bytes()), alone([0, 1])
     member.do("add", [0] * 20)
     expect("an_emptied_group_replaces_no_folder", save(folder, member), 1, "not replaced",
            "group 1")
@@ -350,7 +332,7 @@ def emptied_groups():
     expect("also_not_alone", save_one(), 1, "another cluster")
     equal("both_stay", (contents(folder), file.read_bytes()), former)
     member.kill()
-    member = Member("a", data=data)
+    member = start("a", data=data)
     member.do("open", [0])
     member.do("add", [0])
     member.do("delete", [1])
@@ -398,10 +380,10 @@ def restored_clusters():
     former = contents(folder)
     for name, status, words in (("renamed", 1, "restored under a new name, move the former backup"),
                                 ("shop", 0, '1 group of cluster "shop"')):
-        data = new_path()
+        data = new_path("a")
         assert tool("restore", folder / "group-0.backup", "--cluster", name, "--data-dir",
                     data)[0] == 0
-        member = Member("a", "--cluster", name, data=data)
+        member = start("a", "--cluster", name, data=data)
         member.do("open", [0])
         member.do("add", [0])
         expect(f"the_next_backup_after_a_restore_as_{name}", save(folder, member), status, words)
@@ -412,7 +394,7 @@ def restored_clusters():
 def lagging_member():
     """c has missed the founding of group 1."""
     peers = ",".join(f"{name}=127.0.0.1:{port}" for name, port in zip("abc", cluster.free_ports(3)))
-    a, b, c = (Member(name, "--peers", peers) for name in "abc")
+    a, b, c = (start(name, "--peers", peers) for name in "abc")
     c.do("open", [0], "c")
     c.do("add", [0])
     c.kill()
@@ -420,7 +402,7 @@ def lagging_member():
     a.do("add", [1])
     for member in a, b:
         cluster.freeze(member.process)
-    c = Member("c", "--peers", peers, data=c.data)
+    c = start("c", "--peers", peers, data=c.directory)
     c.do("open", [0], "c")
     expect("a_list_that_no_quorum_confirms_fails", save(new_path(), c, more=["--timeout", "3s"]),
            1, "no quorum confirms")
@@ -461,12 +443,12 @@ def many_groups():
     """Under TSan, 1,020 idle groups use most of a core, and their backup takes minutes."""
     count = 120 if cluster.is_built_with("TN_SANITIZE:STRING=thread") else 1020
     groups = range(count)
-    member, folder, data = alone(groups), new_path(), new_path()
+    member, folder, data = alone(groups), new_path(), new_path("a")
     member.do("add", groups[::2])
     expect("many_groups_are_saved", save(folder, member, more=["--timeout", "30s"]), 0, str(count))
     member.kill()
     expect("and_restored", tool("restore", folder, "--data-dir", data), 0, f"{count} groups")
-    member = Member("a", data=data)
+    member = start("a", data=data)
     member.do("open", groups)
     equal("with_their_values", member.do("read", groups), [2, 1] * (count // 2))
     member.kill()

@@ -10,7 +10,6 @@ import json
 import os
 import pathlib
 import re
-import subprocess
 import sys
 import tempfile
 
@@ -21,37 +20,20 @@ import cluster  # noqa: E402
 import tap  # noqa: E402
 from console import Console  # noqa: E402
 from etcd_servers import ask  # noqa: E402
+from shard_member import PROGRAM, ShardMember  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="page-groups-"))
 KEY = SCRATCH / "cluster.key"
-PROGRAM = cluster.BUILD / "tests" / "shard_member"
 ON_ALL = range(260)  # more than one page of the routes
 PLACED, DEGRADED, LOST = 900, 901, 902
 suite = tap.Suite()
 
 
-class Member:
-    def __init__(self, name, peer_port, *flags, program=PROGRAM):
-        self.url = f"http://127.0.0.1:{cluster.free_ports(1)[0]}"
-        command = [program, "--name", name, "--data-dir", SCRATCH / name, "--lease", "2s",
-                   "--listen-client", self.url.removeprefix("http://"), "--listen-peer",
-                   f"127.0.0.1:{peer_port}", "--cluster-key-file", KEY, *flags]
-        with open(SCRATCH / "log", "a") as log:
-            self.process = subprocess.Popen(command, text=True, stdin=subprocess.PIPE,
-                                            stdout=subprocess.PIPE, stderr=log,
-                                            env=cluster.environment())
-        cluster.started.append(self.process)
-
-    def do(self, verb, groups, members=""):
-        self.process.stdin.write("".join(f"{verb} {group} {members}\n" for group in groups))
-        self.process.stdin.flush()
-        answers = [self.process.stdout.readline() for _ in groups]
-        assert all(one.startswith("TN_OK") for one in answers), (
-            answers, (SCRATCH / "log").read_text()[-3000:])
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
+class Member(ShardMember):
+    def __init__(self, name, program=PROGRAM):
+        super().__init__(SCRATCH, name, "--cluster-key-file", KEY, lease="2s", program=program)
+        self.url, self.address = f"http://{self.endpoint}", f"127.0.0.1:{self.peer}"
+        self.flags += ["--listen-peer", self.address]
 
 
 def check(name, holds):
@@ -199,13 +181,12 @@ def main():
         return
     KEY.touch(0o600)
     KEY.write_text("5c" * 32)
-    ports = dict(zip("abcfw", cluster.free_ports(5)))
-    peers = ",".join(f"{name}=127.0.0.1:{ports[name]}" for name in "abc")
-    a, b, c = (Member(name, ports[name], "--peers", peers) for name in "abc")
-    join = ["--join", f"127.0.0.1:{ports['a']}"]
-    witness = Member("w", ports["w"], *join, "--witness", program=cluster.TENURED)
+    a, b, c = voters = [Member(name) for name in "abc"]
+    for member in voters:
+        member.start("--peers", ",".join(f"{one.name}={one.address}" for one in voters))
+    witness = Member("w", cluster.TENURED).start("--join", a.address, "--witness")
     assert cluster.wait_for(lambda: ask(f"{witness.url}/readyz")[0] == 200)
-    follower = Member("f", ports["f"], *join, "--follower")
+    follower = Member("f").start("--join", a.address, "--follower")
     for member in (a, b, c):
         member.do("open", ON_ALL)
     follower.do("open", [7])
