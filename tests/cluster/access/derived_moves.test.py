@@ -10,7 +10,7 @@ import threading
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE.parent / "support"), str(HERE.parents[1] / "house")]
 import tap  # noqa: E402
-from cluster import PATIENCE, Cluster, certify, play, stop_all, wait_for  # noqa: E402
+from cluster import Cluster, certify, play, stop_all, wait_for  # noqa: E402
 from derived import Key, connects, context, encode, put, request  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="derived-moves-"))
@@ -39,8 +39,7 @@ class Rolling(Cluster):
             self.failed += not is_written
 
     def stop(self, index):
-        self.members[index].terminate()
-        assert self.members[index].wait(PATIENCE) == 0, self.log(index)
+        assert super().stop(index) == 0, self.log(index)
 
     def roll(self, *flags, order=(1, 0, 2)):
         """The middle member is first: it dials one of the others, and the other one dials it."""
@@ -90,8 +89,7 @@ def change_key():
     new = [f"--cluster-key-file={NEW.file}", REQUIRE]
     cluster.roll(*new, SECOND, order=[1])
     before = len(cluster.log(0))
-    cluster.members[1].kill()
-    cluster.members[1].wait()
+    cluster.kill(1)
     suite.check("a_crash_is_reported_to_members_that_sign_with_the_other_key",
                 wait_for(lambda: "process of member n2 has ended" in cluster.log(0)[before:]),
                 cluster.log(0))
