@@ -12,9 +12,10 @@ import time
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE.parent / "support"), str(HERE.parents[1] / "house")]
+import cluster  # noqa: E402
 import tap  # noqa: E402
 from cluster import BUILD, PATIENCE, TENURE, TENURED, certify, environment  # noqa: E402
-from cluster import free_ports, play, run, start, stop_all, wait_for  # noqa: E402
+from cluster import free_ports, play, run, stop_all, wait_for  # noqa: E402
 from derived import Key, connects, context, put, request  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="derived-tls-"))
@@ -32,10 +33,9 @@ DAY = 86400
 suite = tap.Suite()
 
 
-class Member:
+class Member(cluster.Member):
     def __init__(self, name, *flags, days=0):
-        self.name, self.flags = name, flags
-        self.peer, self.port = free_ports(2)
+        super().__init__(SCRATCH, name, *flags)
         self.join = f"--join=127.0.0.1:{self.peer}"
         if not any(flag.startswith("--join") for flag in flags):
             status, _, error = run([TENURE, "init", f"--name={name}", f"--data-dir={name}.tenure"],
@@ -48,11 +48,9 @@ class Member:
         variables = environment(
             LD_PRELOAD=str(BUILD / "tests" / "wall_clock.so"), WALL_CLOCK_FILE=f"{self.name}.clock",
             ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0")
-        with open(SCRATCH / f"{self.name}.log", "a", encoding="utf-8") as log:
-            self.process = start(
-                [TENURED, f"--name={self.name}", f"--listen-peer=127.0.0.1:{self.peer}",
-                 f"--listen-client=127.0.0.1:{self.port}", "--lease=1s", *self.flags],
-                cwd=SCRATCH, env=variables, stdout=log, stderr=log)
+        self.launch([TENURED, f"--name={self.name}", f"--listen-peer=127.0.0.1:{self.peer}",
+                     f"--listen-client={self.endpoint}", "--lease=1s", *self.flags],
+                    cwd=SCRATCH, env=variables)
 
     def set_clock(self, days):
         (SCRATCH / "clock").write_text(str(days * DAY))
@@ -61,9 +59,6 @@ class Member:
     def tool(self, command, *words, typed=""):
         return run([TENURE, command, f"--endpoints=https://127.0.0.1:{self.port}", "--timeout=25s",
                     *words], PATIENCE, typed, cwd=SCRATCH)
-
-    def log(self):
-        return (SCRATCH / f"{self.name}.log").read_text()
 
     def logs(self, text):
         return wait_for(lambda: text in self.log())
@@ -126,8 +121,7 @@ def clocks(a, b):
         suite.check(f"the_certificate_is_renewed_for_day_{days}", wait_for(
             lambda: a.certificate()["serialNumber"] != former and a.is_valid_around(days)) and
             put(a.port, ROOT if abs(days) <= 1 else undated()), a.log())
-    b.process.terminate()
-    assert b.process.wait(PATIENCE) == 0, b.log()
+    assert b.stop() == 0, b.log()
     b.start(days=366)
     suite.check("a_member_that_starts_a_year_later_connects",
                 connects(b.port, undated(), 3) and b.is_valid_around(366), b.log())
