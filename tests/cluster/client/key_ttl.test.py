@@ -36,19 +36,12 @@ TIMED_OUT = Answer(503, {"code": 14, "message": "etcdserver: request timed out"}
 suite, reporting = tap.Suite(), threading.Lock()
 
 
-class Server:
+class Server(cluster.Member):
     login = None  # for post()
 
     def __init__(self, program):
-        self.name = pathlib.Path(program).name
-        self.endpoint, peer = (f"127.0.0.1:{port}" for port in cluster.free_ports(2))
-        url, peer = f"http://{self.endpoint}", f"http://{peer}"
-        cluster.start(
-            [program, "--name", "s", "--data-dir", str(SCRATCH / self.name),
-             "--listen-client-urls", url, "--advertise-client-urls", url, "--listen-peer-urls",
-             peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", f"s={peer}",
-             "--election-timeout", "500", "--bcrypt-cost", "4"],
-            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        super().__init__(SCRATCH, pathlib.Path(program).name)
+        self.start_as_etcd(program, "s", "--election-timeout", "500", "--bcrypt-cost", "4")
         assert wait_for(lambda: self.tool("get", "none")[0] == 3)
         self.client = tenure.Client(self.endpoint, timeout=PATIENCE)
 
