@@ -10,47 +10,36 @@ import tempfile
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE.parent / "support"), str(HERE.parents[1] / "house")]
+import cluster  # noqa: E402
 import tap  # noqa: E402
-from cluster import (PATIENCE, TENURE, TENURED, environment, free_ports, last_object,  # noqa: E402
-                     play, run, start, stop_all, wait_for)
+from cluster import (PATIENCE, TENURE, environment, last_object, play, run,  # noqa: E402
+                     stop_all, wait_for)
 
 suite = tap.Suite()
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="restart-options-"))
 TOKEN = ("--initial-cluster-token", "shop")
 
 
-class Member:
+class Member(cluster.Member):
     """It listens at 127.0.0.1, and is advertised as localhost."""
 
     def __init__(self, name="a"):
-        self.name, self.home = name, pathlib.Path(tempfile.mkdtemp(dir=SCRATCH))
-        self.data = self.home / "data"
-        self.client, self.port = free_ports(2)
-        self.address = f"localhost:{self.port}"
-        self.process = None
+        self.home = pathlib.Path(tempfile.mkdtemp(dir=SCRATCH))
+        super().__init__(self.home, name)
+        self.address = f"localhost:{self.peer}"
 
     def at(self, host):
-        return f"127.0.0.{host}:{self.port}"
-
-    def stop(self):
-        if self.process is not None:
-            self.process.terminate()
-            self.process.wait(PATIENCE)
+        return f"127.0.0.{host}:{self.peer}"
 
     def start(self, *flags, host=1, **variables):
-        self.stop()
+        if self.process is not None:
+            self.stop()
+        self.log_file.write_text("")
         listens = ["--listen-peer-urls", f"http://{self.at(host)}"] if host else []
-        with open(self.home / "log", "w", encoding="utf-8") as log:
-            self.process = start(
-                [TENURED, "--name", self.name, "--data-dir", self.data, "--lease", "1s",
-                 "--listen-client", f"127.0.0.1:{self.client}", *listens, *flags],
-                stderr=log, env=environment(**variables))
-
-    def log(self):
-        return (self.home / "log").read_text()
+        super().start(*listens, *flags, env=environment(**variables))
 
     def tool(self, *words):
-        return run([TENURE, *words, "--endpoints", f"127.0.0.1:{self.client}"])
+        return run([TENURE, *words, "--endpoints", self.endpoint])
 
     def writes(self):
         wait_for(lambda: self.process.poll() is not None or self.tool("put", "k", "v")[0] == 0)
@@ -104,7 +93,7 @@ def names():
     member.start()
     suite.check("and is not stored", member.writes(), member.log())
     member.stop()
-    (member.data / "cluster").unlink()
+    (member.directory / "cluster").unlink()
     member.start(ETCD_INITIAL_CLUSTER_TOKEN="shop")
     assert member.writes(), member.log()
     member.start()
@@ -114,8 +103,9 @@ def names():
                 '"tenure", the default, because --cluster was not' in said.splitlines()[-1], said)
     for words in ["init"], ["restore", backup]:
         member.stop()
-        shutil.rmtree(member.data)
-        status, said, _ = run([TENURE, *words, *TOKEN, "--name", "a", "--data-dir", member.data])
+        shutil.rmtree(member.directory)
+        status, said, _ = run([TENURE, *words, *TOKEN, "--name", "a",
+                               "--data-dir", member.directory])
         suite.check(f"{words[0]} prints the option for the others",
                     status == 0 and said.endswith("member with --cluster shop\n"), said)
         member.start()
@@ -146,13 +136,13 @@ def addresses():
     check_stays("nor one from the environment", member.at(1), host=None,
                 ETCD_LISTEN_PEER_URLS=f"http://{member.at(7)}")
     check_stays("nor one from a file", member.at(1), "--config-file", config, host=None)
-    check_stays("nor the host name", member.at(1), "--listen-peer", f"0.0.0.0:{member.port}",
+    check_stays("nor the host name", member.at(1), "--listen-peer", f"0.0.0.0:{member.peer}",
                 "--insecure", host=None)
     check("--listen-peer is given, also beside etcd's option", member.at(5), "--config-file",
           config, host=None, TENURED_LISTEN_PEER=member.at(5))
     check("a guess may equal the stored address", member.at(5), host=5)
     member.stop()
-    (member.data / "guessed-address").unlink()
+    (member.directory / "guessed-address").unlink()
     check_stays("without the file the stored address stays", member.at(5), host=6)
     member.stop()
 
@@ -189,7 +179,7 @@ def recovery_with_a_name():
     lease = a.tool("lease", "grant", "10m")[1].split()[0]
     assert a.tool("put", "job/1", "", "--lease", lease)[0] == 0
     a.stop()
-    said = run([TENURE, "recover", a.data, "--yes"])[1]
+    said = run([TENURE, "recover", a.directory, "--yes"])[1]
     options = shlex.split(re.search(r"^  (--join .*)", said, re.MULTILINE)[1])
     suite.check("recover prints the name", options == ["--join", a.at(1), "--cluster", name], said)
     a.start()
@@ -206,8 +196,8 @@ def recovery_with_a_name():
     b.start(*options)
     suite.check("the printed options are enough", b.writes(), b.log())
     stop_all()
-    (a.data / "cluster").unlink()
-    said = run([TENURE, "recover", a.data, "--yes"])[1]
+    (a.directory / "cluster").unlink()
+    said = run([TENURE, "recover", a.directory, "--yes"])[1]
     suite.check("a name that is not stored is asked for", "--cluster NAME" in said, said)
 
 
@@ -232,7 +222,7 @@ def interrupted_move():
 def interrupted_founding():
     a, b = Member("a"), Member("b")
     a.start(*as_list([a, b]))
-    assert wait_for(lambda: any(file.stat().st_size for file in a.data.glob("lock")))
+    assert wait_for(lambda: any(file.stat().st_size for file in a.directory.glob("lock")))
     a.start()
     suite.check("a waiting founder founds nothing alone", a.refuses("--initial-cluster"), a.log())
     for member in a, b:
