@@ -46,24 +46,16 @@ NOT_WRITABLE = (
 )
 
 
-class Shell:
+class Shell(cluster.Member):
     def __init__(self, folder, name, peers, *flags):
-        self.directory = folder / name
+        super().__init__(folder, name)
         self.words = [EXAMPLES / "sqlite", "--name", name, "--peers", peers, "--data-dir",
                       self.directory, "--lease", "500ms"]
         self.start(*flags)
 
     def start(self, *flags):
         self.has_failed = False
-        with open(f"{self.directory}.log", "a") as log:
-            self.process = subprocess.Popen([*self.words, *flags], stdin=subprocess.PIPE,
-                                            stdout=subprocess.PIPE, stderr=log, text=True,
-                                            bufsize=1, env=cluster.environment())
-        cluster.started.append(self.process)
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
+        self.launch([*self.words, *flags], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=1)
 
     def ask(self, sql):
         """The lines of the answer with its last one, "done" or an error. None: it was killed."""
@@ -163,9 +155,8 @@ def wiped_member(shells):
     c.start()
     query = "SELECT count(*), sum(n), sum(length(text)) FROM t"
     suite.check("a_wiped_member_gets_the_database", c.select(query) == b.select(query))
-    log = pathlib.Path(f"{c.directory}.log").read_text()
     size = sum(path.stat().st_size for path in c.directory.glob("*.checkpoint"))
-    suite.check("it_has_come_as_a_file", 0 < size < 100_000, f"{size} {log}")
+    suite.check("it_has_come_as_a_file", 0 < size < 100_000, f"{size} {c.log()}")
     suite.check("the_new_member_takes_statements", c.ask("DELETE FROM t") == ["done"] and
                 a.select("SELECT count(*) FROM t") == ["0", "done"])
     for shell in shells:
@@ -298,9 +289,8 @@ def damaged_member():
         file.write(bytes(4096))
     shell.start()
     shell.process.stdin.write("INSERT INTO t VALUES (1);\n")
-    log = pathlib.Path(f"{shell.directory}.log")
     suite.check("a_fault_of_the_member_is_retried_and_named", wait_for(
-        lambda: re.search("trying again: .*malformed", log.read_text())), log.read_text())
+        lambda: re.search("trying again: .*malformed", shell.log())), shell.log())
 
 
 def main():
