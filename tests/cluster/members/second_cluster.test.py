@@ -15,22 +15,15 @@ from cluster import TENURE, TENURED, run, wait_for  # noqa: E402
 
 suite = tap.Suite()
 folder = pathlib.Path(tempfile.mkdtemp(prefix="second-cluster-"))
-PEER = {name: f"127.0.0.1:{port}" for name, port in zip("abc", cluster.free_ports(3))}
-CLIENT = {name: f"127.0.0.1:{port}" for name, port in zip("abc", cluster.free_ports(3))}
 OLD_KEY, NEW_KEY = folder / "old.key", folder / "new.key"
-LIST = ("--peers", f"a={PEER['a']},b={PEER['b']}")
 
 
-class Member:
-    def __init__(self, name, directory, *flags):
-        self.path, self.endpoint = folder / f"{name}.log", CLIENT[name]
-        with open(self.path, "w", encoding="utf-8") as file:
-            self.process = cluster.start(
-                [TENURED, "--name", name, "--data-dir", directory, "--lease", "1s",
-                 "--listen-client", self.endpoint, *flags], stderr=file, cwd=folder)
-
-    def log(self):
-        return self.path.read_text()
+class Member(cluster.Member):
+    def start_in(self, directory, *flags):
+        """Each start has an empty log."""
+        self.log_file.write_text("")
+        return self.launch([TENURED, "--name", self.name, "--data-dir", directory, "--lease", "1s",
+                            "--listen-client", self.endpoint, *flags], cwd=folder)
 
     def serves(self):
         """Waits until it serves or has ended."""
@@ -47,9 +40,10 @@ class Member:
         self.stop()
         return refused
 
-    def stop(self):
-        self.process.terminate()
-        self.process.wait(cluster.PATIENCE)
+
+A, B, C = MEMBERS = [Member(folder, name) for name in "abc"]
+PEER = {one.name: f"127.0.0.1:{one.peer}" for one in MEMBERS}
+LIST = ("--peers", f"a={PEER['a']},b={PEER['b']}")
 
 
 def tenure(*words):
@@ -60,15 +54,15 @@ def tenure(*words):
 
 
 def founder(*flags):
-    return Member("a", folder / "a", "--listen-peer", PEER["a"], "--join",
-                  f"{PEER['a']},{PEER['b']}", *flags)
+    return A.start_in(folder / "a", "--listen-peer", PEER["a"], "--join",
+                      f"{PEER['a']},{PEER['b']}", *flags)
 
 
 def test_founder_set_up_again(difference, of_cluster, of_founder):
     for name in "ab":
         shutil.rmtree(folder / name, ignore_errors=True)
         tenure("init", "--name", name, "--data-dir", folder / name)
-    running = Member("b", folder / "b", "--listen-peer", PEER["b"], *of_cluster)
+    running = B.start_in(folder / "b", "--listen-peer", PEER["b"], *of_cluster)
     if not running.serves():
         raise RuntimeError(running.log())
     member = founder(*of_founder)
@@ -91,18 +85,18 @@ def test_typing_error():
 def test_single_server_that_has_grown() -> None:
     """It keeps its --bootstrap, and loses its directory."""
     def start_founder() -> Member:
-        return Member("a", folder / "grown", "--bootstrap", "--listen-peer", PEER["a"], *key)
+        return A.start_in(folder / "grown", "--bootstrap", "--listen-peer", PEER["a"], *key)
 
-    def all_vote(name: str) -> bool:
-        status, out, _ = run([TENURE, "members", "--json", "--endpoints", CLIENT[name]])
+    def all_vote(member: Member) -> bool:
+        status, out, _ = run([TENURE, "members", "--json", "--endpoints", member.endpoint])
         return status == 0 and [one["role"] for one in json.loads(out)["members"]] == ["voter"] * 3
 
     key = ("--cluster-key-file", OLD_KEY)
     first = start_founder()
     assert first.serves(), first.log()
-    joined = [Member(name, folder / f"joined-{name}", "--listen-peer", PEER[name], "--join",
-                     PEER["a"], *key) for name in "bc"]
-    assert wait_for(lambda: all(map(all_vote, "abc"))), first.log()
+    joined = [one.start_in(folder / f"joined-{one.name}", "--listen-peer", PEER[one.name], "--join",
+                           PEER["a"], *key) for one in (B, C)]
+    assert wait_for(lambda: all(map(all_vote, MEMBERS))), first.log()
     first.stop()
     first = start_founder()
     suite.check("a_single_server_that_has_grown_starts_again",
@@ -112,7 +106,7 @@ def test_single_server_that_has_grown() -> None:
     for when in "once_a_member_connects", "after_a_restart":
         first = start_founder()
         is_found = first.serves() and wait_for(lambda: "is out of date" in first.log())
-        statuses = [run([TENURE, *words[:2], "--timeout", "2s", "--endpoints", CLIENT["a"],
+        statuses = [run([TENURE, *words[:2], "--timeout", "2s", "--endpoints", A.endpoint,
                          *words[2:]])[0]
                     for words in (("lock", "x", "--wait", "1s", "--", "true"), ("put", "k", "v"))]
         suite.check(f"without_its_directory_it_serves_nothing_{when}",
@@ -124,10 +118,10 @@ def test_single_server_that_has_grown() -> None:
 
 
 def make_backup():
-    member = Member("a", folder / "saved")
+    member = A.start_in(folder / "saved")
     assert member.has_open_store(), member.log()
-    tenure("put", "precious", "kept", "--endpoints", CLIENT["a"])
-    tenure("backup", folder / "backup", "--endpoints", CLIENT["a"])
+    tenure("put", "precious", "kept", "--endpoints", A.endpoint)
+    tenure("backup", folder / "backup", "--endpoints", A.endpoint)
     member.stop()
 
 
@@ -141,22 +135,22 @@ def test_restore_above():
     restore("volume", "--name", "a")
     for how, path, flags in (("alone", "volume/data", ()), ("by_a_list", "volume/data/", LIST),
                              ("by_an_absolute_path", folder / "volume/data", ())):
-        member = Member("a", path, *flags)
+        member = A.start_in(path, *flags)
         suite.check(f"no_cluster_is_founded_{how}_below_a_restored_directory",
                     member.is_refused("volume has a restored backup"), member.log())
-    member = Member("b", "volume/other")
+    member = B.start_in("volume/other")
     suite.check("a_backup_for_another_member_is_no_obstacle", member.serves(), member.log())
     member.stop()
-    member = Member("a", "volume")
+    member = A.start_in("volume")
     suite.check("the_restored_directory_serves_the_backup", member.has_open_store()
-                and "kept" in tenure("get", "precious", "--endpoints", CLIENT["a"]), member.log())
+                and "kept" in tenure("get", "precious", "--endpoints", A.endpoint), member.log())
     member.stop()
-    member = Member("a", "volume/data")
+    member = A.start_in("volume/data")
     suite.check("a_directory_that_has_served_is_no_obstacle", member.serves(), member.log())
     member.stop()
 
     restore("volume")
-    member = Member("a", "volume/data")
+    member = A.start_in("volume/data")
     suite.check("a_restore_without_a_name_counts_for_each_member",
                 member.is_refused("has a restored backup"), member.log())
 
@@ -169,7 +163,7 @@ def test_restore_below():
         suite.check(f"{command[0]}_names_the_directory_with_data_below",
                     status == 1 and f"{folder}/volume/data has" in err, err)
     tenure("init", "--name", "a", "--data-dir", folder / "volume")
-    member = Member("a", "volume")
+    member = A.start_in("volume")
     suite.check("a_directory_from_init_does_not_serve_above_a_restored_one",
                 member.is_refused("volume/data has a restored backup"), member.log())
 
