@@ -40,17 +40,11 @@ class Members(Cluster):
         if joins:
             assert run([TENURE, "init", "--name", "n1", "--data-dir", self.folder / "n1"])[0] == 0
 
-    def start(self, index, *flags):
+    def peer_flags(self, index):
         if not self.joins:
-            return super().start(index, *flags)
-        name = self.names[index]
+            return super().peer_flags(index)
         peers = [f"127.0.0.1:{port}" for port in self.peer_ports]
-        with open(self.folder / f"{name}.log", "a", encoding="utf-8") as log:
-            self.members[index] = start(
-                [TENURED, "--name", name, "--data-dir", self.folder / name, *self.flags,
-                 "--listen-client", self.endpoint(index), "--listen-peer", peers[index],
-                 "--join", ",".join(peers)], stderr=log)
-        return self.members[index]
+        return ["--listen-peer", peers[index], "--join", ",".join(peers)]
 
     def tool(self, *words):
         return run([TENURE, *words, "--endpoints", self.endpoint(0)], PATIENCE)
@@ -60,10 +54,6 @@ class Members(Cluster):
             members = last_object(self.tool("members", "--json")[1]).get("members", [])
             return [member["role"] for member in members] == ["voter"] * 3
         must(lambda: all_vote() and all(map(self.is_ready, range(3))), "three voters")
-
-    def stop(self, index):
-        self.members[index].terminate()
-        self.members[index].wait(PATIENCE)
 
     def check(self, name):
         seen = [line for index in self.members for line in complaints(self.log(index))]
@@ -78,7 +68,7 @@ def normal_operation():
     listed.start(2)
     listed.await_voters()
     for index in range(3):
-        listed.stop(index)
+        listed.stop(index, PATIENCE)
     listed.check("a_founding_by_a_list_and_a_stop")
 
     members = Members("joined", joins=True)
@@ -89,15 +79,15 @@ def normal_operation():
     must(lambda: members.tool("put", "key", "value")[0] == 0, "a write")
     members.check("a_founding_by_joins")
     for index in range(3):
-        members.stop(index)
+        members.stop(index, PATIENCE)
         members.start(index)
         members.await_voters()
     members.check("a_rolling_restart")
     await_may_stop(members.endpoint(0), "n3")
     assert members.tool("members", "remove", "n3")[0] == 0
     members.members[2].wait(PATIENCE)
-    members.stop(0)
-    members.stop(1)
+    members.stop(0, PATIENCE)
+    members.stop(1, PATIENCE)
     members.check("a_removal_and_a_stop")
 
 
@@ -116,8 +106,7 @@ def single_servers():
             assert run([TENURE, "init", "--name", "n1", "--data-dir", single.folder / "n1"])[0] == 0
         for _ in range(2):
             single.start_all().wait_ready()
-            single.members[0].terminate()
-            single.members[0].wait(PATIENCE)
+            single.stop(0, PATIENCE)
         suite.check(f"a_new_single_server_with_{name}_does_not_warn",
                     not complaints(single.log(0)), single.log(0))
 
