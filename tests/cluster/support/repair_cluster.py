@@ -15,10 +15,10 @@ NAMES = "abcde"
 class Members:
     def __init__(self, scratch, places, state_bytes=1000, checkpoint_log_bytes=None):
         """`places` has the members of each group, such as "cde"."""
-        ports = cluster.free_ports(10)
-        peers = ",".join(f"{name}=127.0.0.1:{port}" for name, port in zip(NAMES, ports))
-        self.scratch, self.places, self.processes = scratch, places, {}
-        self.endpoints = {name: f"127.0.0.1:{port}" for name, port in zip(NAMES, ports[5:])}
+        self.scratch, self.places = scratch, places
+        self.members = {name: cluster.Member(scratch, name) for name in NAMES}
+        self.endpoints = {name: one.endpoint for name, one in self.members.items()}
+        peers = ",".join(f"{name}=127.0.0.1:{one.peer}" for name, one in self.members.items())
         self.folder = scratch / "operator"
         self.folder.mkdir()
         for name in NAMES:
@@ -26,32 +26,29 @@ class Members:
                        "listen_client": self.endpoints[name], "table": ["leader=2s"],
                        "state_bytes": state_bytes, "checkpoint_log_bytes": checkpoint_log_bytes}
             (scratch / name).mkdir(exist_ok=True)
-            with open(scratch / f"{name}.log", "a") as log:
-                self.processes[name] = subprocess.Popen(
-                    [sys.executable, "-B", ROOT / "tests/cluster/programs/repair_member.py",
-                     json.dumps(options), json.dumps([list(one) for one in places])],
-                    stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True,
-                    env=cluster.environment(PYTHONPATH=str(ROOT / "python"),
-                                            LD_LIBRARY_PATH=str(cluster.BUILD / "lib")))
-            cluster.started.append(self.processes[name])
+            self.members[name].launch(
+                [sys.executable, "-B", ROOT / "tests/cluster/programs/repair_member.py",
+                 json.dumps(options), json.dumps([list(one) for one in places])],
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                env=cluster.environment(PYTHONPATH=str(ROOT / "python"),
+                                        LD_LIBRARY_PATH=str(cluster.BUILD / "lib")))
 
     def data(self, name):
         return self.scratch / name / "data"
 
     def ask(self, name, *call):
         """The result, or None after an error."""
-        print(json.dumps(call), file=self.processes[name].stdin, flush=True)
-        return json.loads(self.processes[name].stdout.readline())
+        print(json.dumps(call), file=self.members[name].process.stdin, flush=True)
+        return json.loads(self.members[name].process.stdout.readline())
 
     def must(self, name, *call):
         result = wait_for(lambda: self.ask(name, *call), 60)
-        assert result, (call, (self.scratch / f"{name}.log").read_text()[-3000:])
+        assert result, (call, self.members[name].log()[-3000:])
         return result
 
     def lose(self, names):
         for name in names:
-            self.processes[name].kill()
-            self.processes[name].wait()
+            self.members[name].kill()
 
     def tool(self, command, typed="", folder=None):
         """The status, standard output, and both outputs together."""
