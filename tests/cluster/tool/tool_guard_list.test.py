@@ -28,30 +28,19 @@ def encode(text):
     return base64.b64encode(text.encode()).decode()
 
 
-class Server:
+class Server(cluster.Member):
     """One tenured or etcd, and the tool as its client."""
 
     def __init__(self, program):
-        self.program = program
-        self.name = pathlib.Path(program).name
-        self.client, self.peer = (f"http://127.0.0.1:{port}" for port in cluster.free_ports(2))
+        super().__init__(SCRATCH, pathlib.Path(program).name)
+        self.program, self.client = program, f"http://{self.endpoint}"
         self.env = cluster.environment(TENURE_ENDPOINTS=self.client)
-        self.process = None
 
     def start(self):
-        self.process = cluster.start(
-            [self.program, "--name", "s", "--data-dir", str(SCRATCH / self.name),
-             "--listen-client-urls", self.client, "--advertise-client-urls", self.client,
-             "--listen-peer-urls", self.peer, "--initial-advertise-peer-urls", self.peer,
-             "--initial-cluster", f"s={self.peer}",
-             *(["--lease", "1s"] if self.name == "tenured" else ["--election-timeout", "500"])],
-            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        flags = ["--lease", "1s"] if self.name == "tenured" else ["--election-timeout", "500"]
+        self.start_as_etcd(self.program, "s", *flags)
         if not wait_for(lambda: self.run("get", "/none")[0] == 3):
             raise RuntimeError(f"{self.name} does not start")
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
 
     def run(self, *words, typed="", **variables):
         return run([TENURE, *words], typed=typed, env=dict(self.env, **variables))
