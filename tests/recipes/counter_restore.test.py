@@ -34,22 +34,19 @@ with tenure.node.Node(**flags, admission_wait=None) as node:
 suite = tap.Suite()
 
 
-class Counters:
+class Counters(cluster.Cluster):
     """Three processes of one program, which add 1 again and again."""
 
     def __init__(self, name, *program):
-        self.name, self.folder = name, pathlib.Path(tempfile.mkdtemp(dir=SCRATCH))
-        ports = cluster.free_ports(6)
-        peers = ",".join(f"{one}=127.0.0.1:{port}" for one, port in zip("abc", ports))
-        self.endpoints = [f"127.0.0.1:{port}" for port in ports[3:]]
-        for one, endpoint in zip("abc", self.endpoints):
-            with (open(self.folder / f"{one}.out", "w") as out,
-                  open(self.folder / "log", "a") as log):
-                cluster.start([*program, "--name", one, "--peers", peers, "--data-dir", one,
-                               "--listen-client", endpoint, "--lease", "1s"],
-                              cwd=self.folder, stdout=out, stderr=log,
-                              env=cluster.environment(PYTHONPATH=str(SOURCE / "python"),
-                                                      LD_LIBRARY_PATH=str(BUILD / "lib")))
+        super().__init__(3, scratch=tempfile.mkdtemp(dir=SCRATCH))
+        self.name, self.names = name, ["a", "b", "c"]
+        for index, one in enumerate(self.names):
+            with open(self.folder / f"{one}.out", "w") as out:
+                self.launch(index, [*program, "--name", one, "--peers", self.peers(index),
+                                    "--data-dir", one, "--listen-client", self.endpoint(index),
+                                    *self.flags], cwd=self.folder, stdout=out,
+                            env=cluster.environment(PYTHONPATH=str(SOURCE / "python"),
+                                                    LD_LIBRARY_PATH=str(BUILD / "lib")))
 
     def totals(self):
         return [list(map(int, re.findall(r"^(?:done, )?total (\d+)\n",
@@ -60,12 +57,12 @@ class Counters:
         return wait_for(lambda: all(own and condition(own) for own in self.totals()))
 
     def tenure(self, *words):
-        status, out, err = run([TENURE, *words, "--endpoints", ",".join(self.endpoints),
+        status, out, err = run([TENURE, *words, "--endpoints", self.endpoints,
                                 "--timeout", "30s"], cwd=self.folder)
-        assert status == 0, out + err + (self.folder / "log").read_text()
+        assert status == 0, out + err + self.logs()
 
     def restore(self):
-        assert self.await_totals(bool), (self.folder / "log").read_text()
+        assert self.await_totals(bool), self.logs()
         self.tenure("backup", "--group", "0", "counter.backup")
         saved_at_most = max(map(max, self.totals())) + 3
         assert self.await_totals(lambda own: own[-1] > saved_at_most + 12)
