@@ -25,28 +25,28 @@ LOST = [group for group in range(16) if group % 5 in (2, 3)]  # these are on bot
 suite = tap.Suite()
 
 
-class Member:
-    def __init__(self, name, peers, port, tool_port):
-        self.name, self.endpoint = name, f"127.0.0.1:{port}"
-        self.tool_port = f"127.0.0.1:{tool_port}"
-        self.flags = ["--name", name, "--peers", peers, "--place", "a,b,c,d,e", "--port", str(port),
-                      "--listen-client", self.tool_port]
-        self.log = SCRATCH / f"{name}.log"
-        self.start()
+class Member(cluster.Member):
+    """The example's clients connect to `address`, and the tool connects to `endpoint`."""
 
-    def start(self):
-        with open(self.log, "a") as log:
-            self.process = cluster.start([BUILD / "bin/examples/kv", *self.flags], cwd=SCRATCH,
-                                         stderr=log)
+    def __init__(self, name):
+        super().__init__(SCRATCH, name)
+        (self.kv_port,) = cluster.free_ports(1)
+        self.address = f"127.0.0.1:{self.kv_port}"
+
+    def start(self, members):
+        peers = ",".join(f"{one.name}=127.0.0.1:{one.peer}" for one in members)
+        self.launch([BUILD / "bin/examples/kv", "--name", self.name, "--peers", peers, "--place",
+                     "a,b,c,d,e", "--port", self.kv_port, "--listen-client", self.endpoint],
+                    cwd=SCRATCH)
 
     def is_ready(self):
         with contextlib.suppress(OSError):
-            urllib.request.urlopen(f"http://{self.tool_port}/readyz").close()
+            urllib.request.urlopen(f"http://{self.endpoint}/readyz").close()
             return True
         return False
 
     def ask(self, line):
-        host, port = self.endpoint.split(":")
+        host, port = self.address.split(":")
         with contextlib.suppress(OSError), client.socket.create_connection((host, port), 30) as one:
             return client.exchange(one, line)
         return "down"
@@ -57,7 +57,7 @@ def check_equal(name, seen, expected):
 
 
 def tenure(members, command, *more):
-    endpoints = ",".join(member.tool_port for member in members)
+    endpoints = ",".join(member.endpoint for member in members)
     words = shlex.split(command)[1:]
     status, out, err = run([TENURE, *words, *more, "--endpoints", endpoints, "--timeout", "30s"],
                            cwd=SCRATCH)
@@ -80,7 +80,7 @@ class Adder(threading.Thread):
     def __init__(self, members, group):
         super().__init__(daemon=True)
         self.key, self.sums, self.problems = key_in(group, "adder"), [0], []
-        self.client = client.Client([one.endpoint for one in members], timeout=600)
+        self.client = client.Client([one.address for one in members], timeout=600)
         self.stopping = threading.Event()
         self.start()
 
@@ -97,7 +97,7 @@ class Adder(threading.Thread):
 
 
 def start_load(members):
-    counters = Counters([member.endpoint for member in members], 2, pause=0.01)
+    counters = Counters([member.address for member in members], 2, pause=0.01)
     counters.keys = [[key for key in keys if client.group_of_key(key) not in LOST]
                      for keys in counters.keys]
     counters.acknowledged = {key: 0 for keys in counters.keys for key in keys}
@@ -134,11 +134,11 @@ def lost_quorum(members):
                 [adder.problems for adder in adders])
 
     d.process.wait()
-    d.start()
+    d.start(members)
     e.process.send_signal(signal.SIGCONT)
     suite.check("the two return, and leave the recovered groups", wait_for(lambda: all(
         one.is_ready() and (SCRATCH / f"{one.name}.tenure/{group:08x}.former.log").exists()
-        for one in (d, e) for group in LOST), 90), d.log.read_text() + e.log.read_text())
+        for one in (d, e) for group in LOST), 90), d.log() + e.log())
     suite.check("no request to another group has failed, or has a wrong result", counters.go_on(),
                 counters.problems)
     counters.stop()
@@ -160,7 +160,7 @@ def lost_quorum(members):
 @GUIDE.tests("A bad command", "Undo a repair", "A crash loop", "An interrupted repair")
 def bad_command(members):
     """tests/cluster/members/refounding.test.py has halts, crashes and interruptions."""
-    writer, key = client.Client([one.endpoint for one in members]), key_in(7, "price")
+    writer, key = client.Client([one.address for one in members]), key_in(7, "price")
     writer.put(key, "right")
     assert wait_for(lambda: members[0].ask(f"get {key}") == "ok right")
     assert tenure(members, GUIDE.block("tenure backup --group 7"))[0] == 0
@@ -181,9 +181,9 @@ def bad_command(members):
 
 
 def main():
-    ports = cluster.free_ports(15)
-    peers = ",".join(f"{name}=127.0.0.1:{port}" for name, port in zip("abcde", ports))
-    members = [Member(name, peers, *own) for name, *own in zip("abcde", ports[5:], ports[10:])]
+    members = [Member(name) for name in "abcde"]
+    for member in members:
+        member.start(members)
     assert wait_for(lambda: all(member.is_ready() for member in members))
     lost_quorum(members)
     bad_command(members)
