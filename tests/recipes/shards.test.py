@@ -36,43 +36,33 @@ def with_free_ports(text):
     return text
 
 
-class Member:
+class Member(cluster.Member):
+    """The example's clients connect to `address`, and the tool connects to `endpoint`."""
+
     def __init__(self, command, home=SCRATCH):
-        self.home = home
-        self.flags = shlex.split(command)[1:-1]
-        self.name, self.port = self.flags[1], int(self.flags[-1])
-        self.endpoint = f"127.0.0.1:{self.port}"
-        self.tool_port = "127.0.0.1:%d" % tuple(cluster.free_ports(1))
-        self.log = home / f"{self.name}.log"
+        flags = shlex.split(command)[1:-1]
+        super().__init__(home, flags[1], *flags)
+        self.home, self.kv_port = home, int(flags[-1])
+        self.address = f"127.0.0.1:{self.kv_port}"
         self.start()
 
     def start(self, program=KV):
-        with open(self.log, "a") as log:
-            self.process = cluster.start([program, *self.flags, "--listen-client", self.tool_port],
-                                         cwd=self.home, stderr=log)
+        self.launch([program, *self.flags, "--listen-client", self.endpoint], cwd=self.home)
 
     def await_ready(self):
         def is_ready():
             with contextlib.suppress(OSError), self.connect():
-                urllib.request.urlopen(f"http://{self.tool_port}/readyz").close()
+                urllib.request.urlopen(f"http://{self.endpoint}/readyz").close()
                 return True
             return False
-        assert wait_for(is_ready), self.log.read_text()
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
-
-    def stop(self):
-        self.process.terminate()
-        return self.process.wait(cluster.PATIENCE)
+        assert wait_for(is_ready), self.log()
 
     def has_open_proposals(self):
-        with urllib.request.urlopen(f"http://{self.tool_port}/metrics") as metrics:
+        with urllib.request.urlopen(f"http://{self.endpoint}/metrics") as metrics:
             return re.search(r"^tenure_groups_calls\S* [1-9]", metrics.read().decode(), re.M)
 
     def connect(self):
-        return socket.create_connection(("127.0.0.1", self.port), cluster.PATIENCE)
+        return socket.create_connection(("127.0.0.1", self.kv_port), cluster.PATIENCE)
 
     def answers(self, data):
         """Sends the bytes on a connection of their own, and returns all lines that come back."""
@@ -142,13 +132,13 @@ def losing_answers(member, after_execution):
 def lost_answers(a, b):
     with losing_answers(a, lambda request: None) as endpoint:
         check_equal("the client repeats a request whose answer is lost, and it counts once",
-                    client.Client([endpoint, b.endpoint]).add("lost", 1), 1)
+                    client.Client([endpoint, b.address]).add("lost", 1), 1)
 
     def supersede(request):  # the group then refuses the first request as it does an evicted id
         a.ask(f"once {request.split()[1]} 2 add lost 0")
 
     with losing_answers(a, supersede) as endpoint:
-        outcome = outcome_of(client.Client([endpoint, b.endpoint]).add, "lost", 1)
+        outcome = outcome_of(client.Client([endpoint, b.address]).add, "lost", 1)
     check_equal("the client does not send a repeated command under a new id",
                 (outcome, b.ask("get lost")), (client.Unknown, "ok 2"))
 
@@ -161,7 +151,7 @@ def in_parallel(member, requests_of):
 
 
 def evicted_id(a):
-    idle = client.Client([a.endpoint])
+    idle = client.Client([a.address])
     idle.add("idle", 1)
     group = client.group_of_key("idle")
     assert in_parallel(a, lambda: f"register {group}\n" * (IDS_MAX // 64)) == {"ok"}
@@ -175,7 +165,7 @@ def evicted_id(a):
 
 
 def values(a, b):
-    one, other = client.Client([a.endpoint]), client.Client([b.endpoint])
+    one, other = client.Client([a.address]), client.Client([b.address])
     texts = ["", " two  spaces ", "%s %n\t\r", "größe", "x" * 4000]
     for number, text in enumerate(texts):
         one.put(f"größe{number}", text)
@@ -227,7 +217,7 @@ def bad_clients_and_a_stop(a, b, c):
         refused = select.select(connections, [], [], cluster.PATIENCE)[0]
         check_equal("a connection beyond the limit is sent to another member",
                     [one.recv(6) for one in refused[:1]], [b"retry "])
-    assert client.Client([a.endpoint]).get("visits") == "8"
+    assert client.Client([a.address]).get("visits") == "8"
     requests = "get größe4\n".encode() * 5000
     with a.connect() as vanishing:
         vanishing.sendall(requests)
@@ -256,7 +246,7 @@ def bad_clients_and_a_stop(a, b, c):
 
 @GUIDE.tests("Linearizable reads")
 def kills(members):
-    counters = Counters([member.endpoint for member in members], 6, pause=0)
+    counters = Counters([member.address for member in members], 6, pause=0)
     counters.start()
     for victims in [*([member] for member in members), members]:
         assert counters.go_on(), counters.problems
@@ -272,7 +262,7 @@ def kills(members):
     counters.stop()
     for member in members:
         check_equal(f"the counters at {member.name} equal the acknowledged requests",
-                    counters.values_at(member.endpoint), counters.acknowledged)
+                    counters.values_at(member.address), counters.acknowledged)
 
 
 @GUIDE.tests("Checkpoints")
@@ -289,11 +279,11 @@ def checkpoint(a, c):
     request = f"once {a.register(keys[0])} 1 add {key_in(group, 'sum')} 1"
     c.kill()
     assert a.ask(request) == "ok 1" and in_parallel(a, puts) == {"ok"}
-    c.log.write_text("")
+    c.log_file.write_text("")
     c.start()
     c.await_ready()
     suite.check("a member that is far behind copies a checkpoint",
-                "finished receiving a snapshot" in c.log.read_text(), c.log.read_text())
+                "finished receiving a snapshot" in c.log(), c.log())
     check_equal("it has all values, and knows the executed requests",
                 [c.ask(f"get {key}") for key in ["größe4", *keys]] + [c.ask(request)],
                 ["ok " + "x" * 4000, *(f"ok {key.ljust(4000, '.')}" for key in keys), "ok 1"])
@@ -305,12 +295,12 @@ def later_version(a, b, c):
         member.stop()
         member.start(LATER)
         member.await_ready()
-    assert client.Client([a.endpoint])._once("increment", "visits", "")
+    assert client.Client([a.address])._once("increment", "visits", "")
     check_equal("an old member halts only the group with the new command",
                 [c.ask("get visits").split()[0], c.ask("get greeting")],
                 ["retry", "ok hello, world"])
     check_equal("its clients go on at another member",
-                client.Client([c.endpoint, a.endpoint]).add("visits", 1), 10)
+                client.Client([c.address, a.address]).add("visits", 1), 10)
     c.stop()
     c.start(LATER)
     c.await_ready()
@@ -333,9 +323,9 @@ def restore(members, backup):
 def clients_through_restores(members):
     """Each client lives on, also when the same backup is restored again."""
     a, backup = members[0], SCRATCH / "kv.backup"
-    clients = [client.Client([a.endpoint]) for _ in range(2)]
+    clients = [client.Client([a.address]) for _ in range(2)]
     clients[0].add("restored", 1)
-    status, _, err = run([TENURE, "backup", "--all-groups", backup, "--endpoints", a.tool_port])
+    status, _, err = run([TENURE, "backup", "--all-groups", backup, "--endpoints", a.endpoint])
     assert status == 0, err
     clients[1].add("restored", 1)
     group = client.group_of_key("restored")
@@ -346,21 +336,22 @@ def clients_through_restores(members):
         check_equal(f"after {which} restore, only the id in the backup is valid, and none is given "
                     "again", ([a.ask(f"once {one} 1 add restored 1") for one in ids[1:]],
                               new_ids & set(ids)), (["evicted"] * len(ids[1:]), set()))
-        clients.insert(1, client.Client([a.endpoint]))
+        clients.insert(1, client.Client([a.address]))
         check_equal(f"after {which} restore, each old and new client's request counts once",
                     [one.add("restored", 1) for one in clients], list(range(2, len(clients) + 2)))
 
 
 def removal(a, c):
-    cluster.await_may_stop(a.tool_port, c.name)
-    assert run([TENURE, "members", "remove", c.name, "--endpoints", a.tool_port])[0] == 0
+    cluster.await_may_stop(a.endpoint, c.name)
+    assert run([TENURE, "members", "remove", c.name, "--endpoints", a.endpoint])[0] == 0
     check_equal("a removed member exits with status 3", c.process.wait(cluster.PATIENCE), 3)
 
 
 def wrong_options(a):
     check_equal("wrong options end the program before it makes a data directory",
                 [run([KV, *words], cwd=SCRATCH)[0] for words in (
-                    ["--help"], ["--wrong"], ["word"], ["--port", "65536"], ["--port", str(a.port)])
+                    ["--help"], ["--wrong"], ["word"], ["--port", "65536"],
+                    ["--port", str(a.kv_port)])
                  ] + [(SCRATCH / "default.tenure").exists()], [0, 2, 2, 2, 1, False])
     lists = ["", "a,b", "a,b,a", "a,,b,c", "a,b," + "c" * 64, ",".join("abcdefghijklmnop")]
     check_equal("a wrong list for --place is refused",
@@ -382,7 +373,7 @@ def placed_groups():
                for name, port in zip("abcde", ports[5:])]
     for member in members:
         member.await_ready()
-    counters = Counters([member.endpoint for member in members], 2, pause=0.01)
+    counters = Counters([member.address for member in members], 2, pause=0.01)
     counters.start()
     assert counters.go_on(), counters.problems
     keys = counters.keys[0]
@@ -391,7 +382,7 @@ def placed_groups():
 
     for old, new, expected in ("a", "d", "bcd"), ("d", "a", "abc"):
         status, _, err = run([TENURE, "groups", "replace", "0", old, new, "--timeout", "60s",
-                              "--endpoints", members[1].tool_port])
+                              "--endpoints", members[1].endpoint])
         assert status == 0, err
         suite.check(f"group 0 moves from {old} to {new} under load, without a restart",
                     wait_for(lambda: holders(members, keys[0]) == expected) and counters.go_on(),
@@ -401,7 +392,7 @@ def placed_groups():
                 [members[0].ask(f"get {own[0]}") for own in counters.keys],
                 [f"ok {counters.acknowledged[own[0]]}" for own in counters.keys])
 
-    outside_first = client.Client([members[4].endpoint, members[0].endpoint])
+    outside_first = client.Client([members[4].address, members[0].address])
     outside_first.ids[0], outside_first.sequences[0] = f"0-{2**40}", 0
     check_equal("a try at a member outside of the group is no repetition",
                 outside_first.add(key_in(0, "new"), 1), 1)
