@@ -14,9 +14,6 @@
  * A renewal needs no login, but a read does. So the client reads its key only if the answer to the
  * renewal does not show it as unchanged (rule 8). The token is the revision of the unchanged key.
  *
- * A holder can't tell a slow member from a frozen one. So it leaves the member after a timeout, but
- * keeps that renewal outstanding. After each further failure it looks for the late answers.
- *
  * A holder cannot tell a slow member from a frozen one. So after a timeout it renews at the next
  * endpoint, but keeps its first two unanswered renewals open, and looks for their answers after
  * each further failure. It need not wait on all these connections at once, because each attempt
