@@ -121,6 +121,35 @@ static bool is_brief_txn(const struct tn__kv *kv, struct tn__span message)
     return is_brief;
 }
 
+static bool is_brief_deletion(const struct tn__kv *kv, struct tn__span message)
+{
+    struct tn__etcd_delete_range_request request = {};
+    struct tn__arena arena;
+    tn__arena_init(&arena, kv->host.memory, SIZE_MAX);
+    bool is_brief = tn__protobuf_read(&tn__etcd_delete_range_request_type, message.at,
+                                      message.count, &arena, &request) &&
+                    request.range_end.count == 0;
+    tn__arena_clear(&arena);
+    return is_brief;
+}
+
+/* The lease has one key at most, as that of a lock has. The brief commands that are executed before
+ * this one can attach only a bounded number of further keys. */
+static bool is_brief_revocation(const struct tn__kv *kv, struct tn__span message)
+{
+    struct tn__etcd_lease_revoke_request request = {};
+    struct tn__arena arena;
+    tn__arena_init(&arena, kv->host.memory, SIZE_MAX);
+    bool is_read = tn__protobuf_read(&tn__etcd_lease_revoke_request_type, message.at, message.count,
+                                     &arena, &request);
+    tn__arena_clear(&arena);
+    struct tn__kv_walk walk;
+    tn__kv_tree_seek(&kv->store->attached, tn__kv_lease_place(request.id), &walk);
+    const struct tn__kv_key *second =
+        tn__kv_tree_next(&walk) != nullptr ? tn__kv_tree_next(&walk) : nullptr;
+    return is_read && (second == nullptr || second->last->lease != request.id);
+}
+
 static struct tn__kv_detail alarm_detail(const void *message)
 {
     const struct tn__etcd_alarm_request *request = message;
@@ -183,7 +212,8 @@ static const struct tn__kv_row command_rows[] = {
                    .is_brief = is_always_brief, .operation = TN_ETCD_OP_PUT},
     [TN_KV_DELETE_RANGE] = {ETCD_TYPE(delete_range_request), ETCD_TYPE(delete_range_response),
                             tn__kv_run_deletion, .check = tn__kv_check_deletion,
-                            .allows = tn__kv_allows_deletion, .operation = TN_ETCD_OP_DELETE_RANGE},
+                            .allows = tn__kv_allows_deletion, .is_brief = is_brief_deletion,
+                            .operation = TN_ETCD_OP_DELETE_RANGE},
     [TN_KV_TXN] = {ETCD_TYPE(txn_request), ETCD_TYPE(txn_response), tn__kv_run_txn,
                    .check = tn__kv_check_txn, .allows = tn__kv_allows_txn,
                    .fits_quotas = tn__kv_txn_fits, .grows = grows_by_puts, .is_brief = is_brief_txn,
@@ -210,6 +240,7 @@ static const struct tn__kv_row command_rows[] = {
                            .audited = {AUDITED(ID, "lease", tn__etcd_lease_grant_request, id)}},
     [TN_KV_LEASE_REVOKE] = {ETCD_TYPE(lease_revoke_request), ETCD_TYPE(lease_revoke_response),
                             tn__kv_revoke_lease, .allows = tn__kv_allows_revocation,
+                            .is_brief = is_brief_revocation,
                             .audited = {AUDITED(ID, "lease", tn__etcd_lease_revoke_request, id)}},
     [TN_KV_LEASE_REVOKE_USER] = {ETCD_TYPE(user_request), ETCD_TYPE(revoked_response),
                                  tn__kv_revoke_user_leases,

@@ -297,6 +297,8 @@ static void test_a_command_that_looks_at_single_keys_only_is_brief(void **state)
                                                            .range_end = text("b")};
     assert_true(is_brief(&stage, TN_KV_PUT, &put));
     assert_false(is_brief(&stage, TN_KV_DELETE_RANGE, &deletion));
+    assert_true(is_brief(&stage, TN_KV_DELETE_RANGE,
+                         &(struct tn__etcd_delete_range_request){.key = text("a")}));
     struct tn__etcd_request_op one = delete_op(&stage, "a", "");
     struct tn__etcd_request_op many = delete_op(&stage, "a", "b");
     struct tn__etcd_request_op inner = txn_op(&stage, "a", 1, &one, 1, &one);
@@ -314,6 +316,28 @@ static void test_a_command_that_looks_at_single_keys_only_is_brief(void **state)
                                                   .value = {long_value, sizeof(long_value)}};
     assert_false(is_brief(&stage, TN_KV_PUT, &long_put));
     assert_false(tn__kv_is_brief(stage.kv, "", 0));
+    stage_close(&stage);
+}
+
+static void test_the_revocation_of_a_lease_with_one_key_is_brief(void **)
+{
+    struct stage stage;
+    struct tn__etcd_lease_grant_response granted;
+    struct tn__etcd_put_response done;
+    const char *const keys[] = {"a", "b", "c"};
+    stage_open(&stage);
+    for (int64_t id = 1; id <= 2; id++) {
+        const struct tn__etcd_lease_grant_request grant = {.id = id, .ttl = 60};
+        assert_int_equal(stage_run(&stage, TN_KV_LEASE_GRANT, &grant, &granted), NONE);
+    }
+    for (size_t i = 0; i < 3; i++) {
+        const struct tn__etcd_put_request put = {.key = text(keys[i]), .lease = i == 0 ? 1 : 2};
+        assert_int_equal(stage_run(&stage, TN_KV_PUT, &put, &done), NONE);
+    }
+    for (int64_t id = 1; id <= 3; id++) {
+        const struct tn__etcd_lease_revoke_request revoke = {.id = id};
+        assert_int_equal(is_brief(&stage, TN_KV_LEASE_REVOKE, &revoke), id != 2);
+    }
     stage_close(&stage);
 }
 
@@ -501,6 +525,7 @@ int main(void)
         cmocka_unit_test(test_of_several_errors_the_one_that_etcd_finds_first_is_reported),
         cmocka_unit_test(test_only_ranges_in_all_branches_are_a_read),
         cmocka_unit_test(test_a_command_that_looks_at_single_keys_only_is_brief),
+        cmocka_unit_test(test_the_revocation_of_a_lease_with_one_key_is_brief),
         cmocka_unit_test(test_the_ranges_of_a_command_are_bounded_at_the_first_level_only),
         cmocka_unit_test(test_the_reply_has_each_result_that_fits),
         cmocka_unit_test(test_a_member_without_the_client_reads_no_long_answer),
