@@ -90,7 +90,7 @@ class _Stream:
                     break
                 listed[fields[0]] = Pair._make(fields)
             if kind is not None and error in (0, _TIMEOUT):
-                return (_EventWithMore if more else Event)(kind, *fields)
+                return tuple.__new__(_EventWithMore if more else Event, (kind, *fields))
             if error == _TIMEOUT:
                 return None
             why, code = text.value, _api().watch_code(watch)
@@ -126,7 +126,9 @@ class Watch:
     def next(self, timeout: float | None = None) -> Event | None:
         """The next event, or None if none has come within `timeout` seconds. After close() this
         raises the Error "cancelled"."""
-        return _run(self._stream.next(_BLOCKING, timeout))
+        _check_seconds("timeout", timeout)
+        # An event that is ready needs no coroutine.
+        return self._stream.read() or _run(self._stream.next(_BLOCKING, timeout))
 
     def close(self) -> None:
         """End the watch, and the iteration. Any thread or a signal handler may call this."""
@@ -136,7 +138,13 @@ class Watch:
         return self
 
     def __next__(self) -> Event:
-        if (event := _run(self._stream.next_until_closed(_BLOCKING))) is None:
+        try:
+            event = self._stream.read() or _run(self._stream.next(_BLOCKING, None))
+        except Error as error:
+            if error.code != "cancelled":
+                raise
+            event = None
+        if event is None:
             raise StopIteration
         return event
 
