@@ -17,8 +17,8 @@ from typing import NamedTuple
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 # Only these may be listed. Each other rule counts as one of safety.
-PROGRESS_RULES = ("job.gone", "job.keeps", "job.memory", "job.standby", "job.turn", "lease.P3",
-                  "no_leader", "Z3.ends")
+PROGRESS_RULES = ("calm.ends", "job.gone", "job.keeps", "job.memory", "job.standby", "job.turn",
+                  "lease.P3", "no_leader", "space.full", "space.pace", "space.pause", "Z3.ends")
 EXPLANATIONS = ("operator", "obstacle")  # no rules: these lines only follow a violation
 JOBS = "tenure-sim run --workload jobs --seed {}"
 JOBS_FIRST_SEED = 958100000
