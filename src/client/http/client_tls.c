@@ -153,8 +153,7 @@ static const char *find_derived_advice(const struct tn__http *http, const SSL *s
                    ? "has a certificate of another cluster key: copy the key from that member, or "
                      "restart the member if its key file has changed"
                    : "has a certificate of a cluster key that this client does not trust: give "
-                     "--ca, --cert and --key with new files of tenure cert NAME, or give "
-                     "--cluster-key-file";
+                     "--ca and the other files of tenure cert, or give --cluster-key-file";
     }
     switch (ERR_GET_REASON(ERR_peek_error())) {
     case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
