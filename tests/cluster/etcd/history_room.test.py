@@ -165,6 +165,8 @@ def mistakes_are_undone() -> None:
     deletion = store.delete("app")
     suite.check("small_writes_keep_a_mistaken_deletion",
                 overwrite(store, MIB // 2) and has_revision(store, deletion - 1), store.log())
+    # The last write may have passed the quota, and the keeper then still has to compact for it.
+    assert cluster.wait_for(lambda: store.size() <= 2 * MIB), store.size()
     compactions = metric(store, COMPACTIONS)
     status, out = rollback(store, deletion - 1, "--until", deletion)
     suite.check("a_rollback_that_does_not_fit_fails", status == 1 and "store is full" in out, out)
