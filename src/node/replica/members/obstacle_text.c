@@ -110,9 +110,8 @@ static struct wording in_group(enum tn__obstacle_kind kind)
     case TN_OBSTACLE_CLOSED:
         return (struct wording){
             "& is not open at @",
-            "Have its program open the group, anew if it has left it. That member's log shows if "
-            "an opening fails. If it is unused, delete it everywhere, or: tenure groups dissolve "
-            "#"};
+            "Have its program open the group, anew or by a restart if it has left it, or wait if "
+            "it starts. If it is unused, delete it everywhere, or: tenure groups dissolve #"};
     case TN_OBSTACLE_HALTED:
         return (struct wording){
             HAS_HALTED, "See that member's log, correct or upgrade its program, "
