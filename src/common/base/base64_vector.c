@@ -24,7 +24,7 @@
  * word, the first byte of a unit is the most significant one. */
 #define SPREAD_UNIT(unit) 3 * (unit) + 2, 3 * (unit) + 1, 3 * (unit), -1
 #define GATHER_UNIT(unit) 4 * (unit) + 2, 4 * (unit) + 1, 4 * (unit)
-#define ANY_BYTE(unit) -1
+#define ANY_BYTE(unit) (-1)
 
 #define VECTOR_BYTES ((size_t)4 * VECTOR_UNITS)
 
