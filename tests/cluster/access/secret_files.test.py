@@ -108,9 +108,11 @@ def data_directories():
     suite.check("init_gives_away_only_the_files_of_tenure", status == 0 and
                 owners(data)["cluster.key"] == 0 and owners(data)["words.0"] == OTHER, said)
     link_of_other(data / "recovered", elsewhere / "made")
+    link_of_other(data / "recovered.new", elsewhere / "made")
     status, said = tenure("recover", data, "--yes")
     suite.check("recover_follows_no_link_in_the_data_directory",
-                status == 1 and not (elsewhere / "made").exists(), said)
+                status == 0 and not (data / "recovered").is_symlink()
+                and not (elsewhere / "made").exists(), said)
     (data / "recovered").unlink()
     status, said = tenure("recover", data, "--yes")
     kept = [name for name, owner in owners(data).items() if owner == 0]
